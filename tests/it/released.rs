@@ -110,10 +110,11 @@ struct Release {
 }
 
 /// Add a release here when it stores data in a new format.
-const RELEASES: [Release; 3] = [
+const RELEASES: [Release; 4] = [
     Release { commit: "15bf717", format: 1, days: ["2026-12-18", "2026-12-23"] },
     Release { commit: "f366fb7", format: 2, days: ["2026-12-22", "2026-12-27"] },
     Release { commit: "95345be", format: 3, days: ["2026-12-24", "2026-12-29"] },
+    Release { commit: "fc5a951", format: 4, days: ["2026-12-25", "2026-12-30"] },
 ];
 
 impl Release {
