@@ -100,6 +100,7 @@ fn event(n: usize, key: RoutingKey) -> Input {
         class: None,
     };
     Input::Event(Event {
+        directions: None,
         address: EventAddress { door: Uuid::nil(), seq: n as u64, index: 0 },
         accepted_at: NOW,
         sent_as: None,

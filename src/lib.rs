@@ -10,6 +10,7 @@
 //! - [`overload`]: overload protection; pure.
 //! - [`stage`]: the loop that both stages run in.
 //! - [`door`], [`ingest`]: intake, which stores events and commands and then answers.
+//! - [`integration`], [`senders`], [`inbound`]: kinds of senders; what they send, as events; their endpoints.
 //! - [`incidents`]: the stage that turns events and commands into incidents.
 //! - [`notify`]: the stage that turns pages into notifications, and sends them.
 //! - [`deliver`]: the channels that deliver messages.
@@ -41,8 +42,10 @@ pub mod drill;
 pub mod encoding;
 mod fields;
 pub mod ids;
+pub mod inbound;
 pub mod incidents;
 pub mod ingest;
+pub mod integration;
 pub mod journal;
 pub mod keyring;
 pub mod kind;
@@ -56,6 +59,7 @@ pub mod overload;
 pub mod pacer;
 pub mod purge;
 pub mod self_monitor;
+pub mod senders;
 pub mod sqlite;
 pub mod stage;
 pub mod tui;

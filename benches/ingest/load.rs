@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 /// The placeholder for the dedup key, with the length of a key.
-const KEY: &str = "key-0000000000000000";
+pub(crate) const KEY: &str = "key-0000000000000000";
 
 /// A request whose dedup key can be changed in place.
 #[derive(Clone)]
@@ -46,12 +46,16 @@ impl Template {
         if details > 0 {
             body["payload"]["custom_details"] = "x".repeat(details).into();
         }
-        let body = body.to_string();
+        Self::post(host, "/v2/enqueue", &body.to_string())
+    }
+
+    /// Any request, with [`KEY`] in its body.
+    pub(crate) fn post(host: &str, path: &str, body: &str) -> Self {
         let head = format!(
-            "POST /v2/enqueue HTTP/1.1\r\nhost: {host}\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n",
+            "POST {path} HTTP/1.1\r\nhost: {host}\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n",
             body.len()
         );
-        let text = head + &body;
+        let text = head + body;
         let digits = text.match_indices(KEY).map(|(at, _)| at + 4..at + KEY.len()).collect();
         Self { bytes: text.into_bytes(), digits }
     }
@@ -99,7 +103,7 @@ pub(crate) struct Plan {
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Load {
     pub(crate) accepted: u64,
-    /// Responses other than 202.
+    /// Responses other than a success.
     pub(crate) refused: u64,
     pub(crate) took: Duration,
     /// The processor time that the server used.
@@ -229,7 +233,7 @@ async fn send(
             (now, key)
         };
         stream.write_all(template.keyed(key)).await?;
-        let accepted = answered(&mut stream, &mut buffer).await? == *b"202";
+        let accepted = answered(&mut stream, &mut buffer).await?.starts_with(b"20");
         let took = {
             let mut shared = shared.borrow_mut();
             let took = shared.clock.monotonic() - sent_at;

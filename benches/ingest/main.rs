@@ -1,7 +1,7 @@
 //! How fast events are accepted and processed by the real binary, over loopback.
 //!
 //! `cargo bench --bench ingest [-- PART…] [--seconds N] [--rounds N] [--idle N] [--connections N]` prints one figure
-//! per line. The parts are `accept`, `retry`, `overload`, `webhook` and `idle`; all of them by default. `overload` has
+//! per line. The parts are `accept`, `retry`, `overload`, `webhook`, `doors`, `mail` and `idle`; all by default. Three have
 //! bounds, and the exit code is 1 if one is exceeded. `--store cassandra` runs other parts on five Cassandra nodes
 //! instead: accepting alone and the complete pipeline, compared with plain inserts; statements, deleted rows, and
 //! idling for `--idle` seconds (then 60 by default).
@@ -30,6 +30,7 @@ mod receiver;
 #[path = "../../tests/it/rig/mod.rs"]
 #[allow(dead_code, unused_imports, reason = "shared with the tests")]
 mod rig;
+mod senders;
 mod server;
 
 use std::fmt::Display;
@@ -70,7 +71,7 @@ impl Options {
             at.and_then(|at| arguments.get(at + 1)?.parse().ok()).unwrap_or(default)
         };
         let cassandra = arguments.windows(2).any(|two| two == ["--store", "cassandra"]);
-        let parts = ["accept", "retry", "overload", "webhook", "idle"].map(str::to_owned);
+        let parts = ["accept", "retry", "overload", "webhook", "doors", "mail", "idle"].map(str::to_owned);
         let asked: Vec<_> = parts.iter().filter(|part| arguments.contains(part)).cloned().collect();
         Self {
             parts: if asked.is_empty() { parts.to_vec() } else { asked },
@@ -110,10 +111,12 @@ fn main() -> ExitCode {
     if options.has("retry") {
         retry(&options);
     }
-    let held = !options.has("overload") || overload::run(options.seconds);
+    let mut held = !options.has("overload") || overload::run(options.seconds);
     if options.has("webhook") {
         webhook(options.connections);
     }
+    held &= !options.has("doors") || senders::doors(&options);
+    held &= !options.has("mail") || senders::mail();
     if options.has("idle") {
         idle(options.idle);
     }

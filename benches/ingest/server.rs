@@ -102,6 +102,11 @@ pub(crate) fn resident(pid: u32) -> u64 {
     kilobytes * 1024
 }
 
+/// The most that it ever was.
+pub(crate) fn resident_peak(pid: u32) -> u64 {
+    number(&format!("/proc/{pid}/status"), "VmHWM:") * 1024
+}
+
 /// The number of write calls of a process, of any kind.
 pub(crate) fn write_calls(pid: u32) -> u64 {
     number(&format!("/proc/{pid}/io"), "syscw:")

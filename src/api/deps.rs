@@ -22,9 +22,12 @@ use crate::domain::incidents::state::State;
 use crate::domain::notify;
 use crate::domain::user::Channel;
 use crate::ids::SharedIds;
+use crate::inbound::mail::Replies;
+use crate::ingest::RejectReason;
 use crate::journal;
 use crate::keyring::Keyring;
 use crate::wire::rest::drill::{Drill, DrillKind, NewDrill};
+use crate::wire::rest::integration::Arrival;
 use crate::wire::rest::mail_relay::MailRelay;
 use crate::wire::rest::message_preview::MessagePreview;
 use crate::wire::status::{Process, ProcessReport};
@@ -45,6 +48,7 @@ pub struct Deps {
     pub commands: Arc<dyn Commands>,
     /// The routes that take events.
     pub event_routes: Router,
+    pub senders: Arc<dyn Senders>,
     /// Opens and seals contact data, signs links.
     pub keyring: Arc<Keyring>,
     /// Generates tokens, routing keys and request ids.
@@ -138,6 +142,22 @@ pub trait Commands: Send + Sync + 'static {
         idempotency_key: Option<Arc<str>>,
         ask: Operation,
     ) -> Result<CommandResult, SubmitError>;
+}
+
+/// The endpoints for senders.
+#[async_trait]
+pub trait Senders: Send + Sync + 'static {
+    /// What came to this process after the arrival with this id.
+    fn arrivals(&self, after: u64) -> Vec<Arrival>;
+
+    /// Returns once the mail's events are durable.
+    async fn accept_mail(
+        &self,
+        raw: &[u8],
+        from: Option<String>,
+        to: &[String],
+        replies: &dyn Replies,
+    ) -> Result<(), RejectReason>;
 }
 
 /// Failures that this process injects into itself.

@@ -10,11 +10,16 @@ use super::error::{Error, Reply};
 use super::fields::{id_in_path, id_of};
 use super::reply;
 use super::routes::Routes;
+use crate::as_code::checked_setup;
 use crate::domain::access::Access::{Configure, Observe};
 use crate::domain::command::{NewIntegration, Operation};
+use crate::domain::format;
 use crate::domain::id::IntegrationId;
-use crate::domain::service::{Integration, RoutingKey, Service};
+use crate::domain::service::{Integration, IntegrationSetup, RoutingKey, Service};
+use crate::integration::IntegrationKind;
+use crate::integration::settings::Settings;
 use crate::kind::EVENTS_V2;
+use crate::senders::instructions::instructions;
 use crate::wire::rest::envelope::One;
 use crate::wire::rest::integration::{self as wire, IntegrationUpdate};
 
@@ -23,6 +28,7 @@ pub(super) fn routes() -> Routes {
         .get("/services/{id}/integrations", Observe, list)
         .post("/services/{id}/integrations", Configure, create)
         .get("/services/{id}/integrations/{integration_id}", Observe, get)
+        .get("/services/{id}/integrations/{integration_id}/instructions", Configure, get_instructions)
         .put("/services/{id}/integrations/{integration_id}", Configure, update)
         .delete("/services/{id}/integrations/{integration_id}", Configure, delete)
 }
@@ -38,19 +44,39 @@ async fn get(cx: RequestContext, Path((id, integration_id)): Path<(String, Strin
     reply::one(show(&cx, &id, &integration_id)?)
 }
 
+/// An addition of `pd`.
+async fn get_instructions(cx: RequestContext, Path((id, integration_id)): Path<(String, String)>) -> Reply {
+    let (_, it) = find(&cx, &id, &integration_id)?;
+    let address = it.mail_address().unwrap_or_default();
+    reply::one(wire::Instructions {
+        text: instructions(it.sender(), &cx.links.called(""), it.routing_key.as_str(), &address),
+    })
+}
+
 async fn create(
     mut cx: RequestContext,
     Path(id): Path<String>,
-    Body(One(new)): Body<One<IntegrationUpdate>>,
+    Body(One(mut new)): Body<One<IntegrationUpdate>>,
 ) -> Reply {
-    let service = cx.object::<Service>(&id)?.id;
-    let kind = kind(new.kind)?;
-    let mut random = [0; 16];
-    cx.deps().ids.fill(&mut random);
+    let (service, kind) = (cx.object::<Service>(&id)?, kind(new.kind)?);
+    match IntegrationKind::of_type(&kind) {
+        IntegrationKind::Email => {
+            _ = new.settings.integration_email.get_or_insert_with(|| new_address(&cx, &service))
+        }
+        // Older processes would not share its dedup keys.
+        IntegrationKind::Opsgenie => cx.require_format(format::SENDERS)?,
+        _ => {}
+    }
+    let key = new.key.map(|key| key.trim().replace('-', "").parse::<RoutingKey>()).transpose();
+    let key = key.map_err(|_| {
+        Error::invalid("integration.key: expected 32 letters and digits; hyphens do not count")
+    })?;
+    let service = service.id;
     let integration = Box::new(NewIntegration {
         name: new.name.filter(|name| !name.is_empty()).unwrap_or_else(|| kind.clone()).into(),
         kind: kind.into(),
-        routing_key: RoutingKey::from_random(random),
+        routing_key: key.unwrap_or_else(|| cx.deps().ids.routing_key()),
+        setup: setup(&cx, new.settings, &Settings::default(), new.secret)?,
         vendor: new.vendor.map(|vendor| id_of("integration.vendor", &vendor)).transpose()?,
     });
     let made = cx
@@ -69,6 +95,7 @@ async fn update(
         service: service.id,
         id: integration.id,
         name: update.name.map(Into::into),
+        setup: setup(&cx, update.settings, &integration.settings, update.secret)?,
     };
     cx.submit(ask, Some(&integration_id)).await?;
     reply::one(show(&cx, &id, &integration_id)?)
@@ -79,6 +106,26 @@ async fn delete(mut cx: RequestContext, Path((id, integration_id)): Path<(String
     let ask = Operation::DeleteIntegration { service: service.id, id: integration.id };
     cx.submit(ask, Some(&integration_id)).await?;
     reply::no_content()
+}
+
+fn setup(
+    cx: &RequestContext,
+    given: Settings,
+    old: &Settings,
+    secret: Option<String>,
+) -> Result<IntegrationSetup, Error> {
+    let settings = Some(given.or(old.clone())).filter(|new| new != old);
+    checked_setup(&cx.state, &cx.deps().keyring, &*cx.deps().ids, settings, secret.as_deref())
+        .map_err(|error| Error::invalid(format!("integration.{error}")))
+}
+
+/// With a part that cannot be guessed: whoever knows the address can page.
+fn new_address(cx: &RequestContext, service: &Service) -> String {
+    let name: String = service.name.chars().filter(char::is_ascii_alphanumeric).take(30).collect();
+    let domain =
+        cx.deps().settings.public_url.as_ref().and_then(|url| url.domain()).unwrap_or("pd.localhost");
+    let name = if name.is_empty() { "service".to_owned() } else { name.to_lowercase() };
+    format!("{name}-{}@{domain}", &cx.deps().ids.routing_key().as_str()[..10])
 }
 
 fn find(cx: &RequestContext, service_id: &str, id: &str) -> Result<(Arc<Service>, Integration), Error> {
@@ -97,9 +144,6 @@ fn kind(kind: Option<String>) -> Result<String, Error> {
     let kind = kind.unwrap_or_else(|| EVENTS_V2.to_owned());
     let kind = kind.strip_suffix("_reference").unwrap_or(&kind).to_owned();
     match kind.as_str() {
-        "generic_email_inbound_integration" => Err(Error::invalid(format!(
-            "integration.type: e-mail integrations are not supported; use {EVENTS_V2}"
-        ))),
         other if other.ends_with("_inbound_integration") && other.len() <= 100 => Ok(kind),
         other => Err(Error::invalid(format!(
             "integration.type: `{other}` is not the type of an integration; expected {EVENTS_V2} or the like"

@@ -14,6 +14,7 @@ mod audit;
 mod auth;
 mod body;
 mod calendars;
+mod change_events;
 mod check;
 mod compat;
 mod configuration;
@@ -59,6 +60,7 @@ mod route_test;
 pub mod routes;
 mod rule_text;
 mod schedules;
+mod senders;
 mod services;
 mod simulate;
 mod status;
@@ -129,6 +131,7 @@ fn routes_with_token() -> Routes {
     let all = [
         audit::routes(),
         calendars::routes(),
+        change_events::routes(),
         check::routes(),
         compat::routes(),
         configuration::routes(),
@@ -154,6 +157,7 @@ fn routes_with_token() -> Routes {
         policies::routes(),
         route_test::routes(),
         schedules::routes(),
+        senders::routes(),
         services::routes(),
         simulate::routes(),
         status::routes(),

@@ -43,7 +43,11 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
             };
             let again = round_text(*round);
             let because = match (reason, entry.agent) {
-                (EscalateReason::Requested, Agent::Integration(_)) => "the urgency was raised".to_owned(),
+                (EscalateReason::Requested, Agent::Integration(_))
+                    if !follows_new_policy(incident, entry) =>
+                {
+                    "the urgency was raised".to_owned()
+                }
                 _ => escalation_reason(*reason, *level, &by),
             };
             format!("Level {level}{again} pages {whom}, because {because}{}", on_call_text(view, on_call))
@@ -83,6 +87,15 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         }
         LogEntryKind::Linked { href, text } if text.is_empty() => format!("Link by {by}: {href}"),
         LogEntryKind::Linked { href, text } => format!("Link by {by}: {text} {href}"),
+        LogEntryKind::PrecededByChange { summary, href, made_at } => {
+            let before = match incident.created_at.since(*made_at).as_secs() / 60 {
+                0 => "less than a minute".to_owned(),
+                minutes @ 1..120 => format!("{minutes} min"),
+                minutes => format!("{} h", minutes / 60),
+            };
+            let href = href.as_ref().map(|href| format!(" {href}")).unwrap_or_default();
+            format!("Change {before} before this incident: {summary}{href}")
+        }
         LogEntryKind::LinkRemoved { removed } => {
             format!("A link by {by} was removed by {}", agent_name(view, incident, removed.by))
         }
@@ -151,6 +164,12 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::Held { hold } => rule_text::hold_text(view, hold),
         LogEntryKind::Released { reason } => rule_text::release_text(*reason),
     }
+}
+
+/// Whether the entry's agent changed the policy at the same time.
+fn follows_new_policy(incident: &Incident, entry: &LogEntry) -> bool {
+    let mut same = incident.timeline.iter().filter(|it| (it.at, it.agent) == (entry.at, entry.agent));
+    same.any(|it| matches!(it.what, LogEntryKind::PolicyChanged { .. }))
 }
 
 /// The schedules by which users are on call, and those with nobody: `; ann is on call by schedule Ops, layer Night`.

@@ -9,6 +9,7 @@
 mod effect;
 mod event_rule;
 mod heartbeat;
+mod integration;
 mod object;
 mod plan;
 mod policy;
@@ -36,6 +37,7 @@ use object::Section;
 
 pub use effect::{Effects, effects};
 pub use event_rule::replaced_fields;
+pub use integration::checked_setup;
 pub use object::Unmanaged;
 pub use plan::{changes, digest};
 pub use reader::DesiredConfig;

@@ -6,15 +6,15 @@ use std::time::Duration;
 use super::object::{ConfigObject, List, Unmanaged};
 use super::reader::{Reader, each, path_of};
 use super::text::{day, days, enum_name, enum_names, length, parse_enum, seconds_of_day, time_of_day};
-use super::{ConfigContext, Secrets};
+use super::{ConfigContext, Secrets, integration};
 use crate::domain::command::ServiceChange;
-use crate::domain::desired::{Deletion, Desired, DesiredIntegration, DesiredService, fold_name};
+use crate::domain::desired::{Deletion, Desired, DesiredService, fold_name};
 use crate::domain::policy::EscalationPolicy;
 use crate::domain::rule::RuleScope;
 use crate::domain::service::{Grouping, HoursUrgency, Service, UrgencyRule};
 use crate::domain::support_hours::{Edge, ScheduledAction, SupportHours};
 use crate::domain::user::Urgency;
-use crate::kind::{EVENTS_V2, Kind};
+use crate::kind::Kind;
 use crate::wire::configuration as file;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -31,11 +31,7 @@ impl ConfigObject for Service {
             let action = self.scheduled_actions.iter().find(|action| action.at == edge);
             action.map(|action| action.to.as_str().to_owned())
         };
-        let integrations = self.integrations.iter().map(|it| file::Integration {
-            name: it.name.to_string(),
-            kind: (&*it.kind != EVENTS_V2).then(|| it.kind.to_string()),
-            key: secrets.key(it.routing_key),
-        });
+        let integrations = self.integrations.iter().map(|it| integration::export(it, secrets));
         file::Service {
             name: self.name.to_string(),
             description: self.description.as_deref().map(str::to_owned),
@@ -80,13 +76,10 @@ impl ConfigObject for Service {
             scheduled_actions: Some(reader.actions(&path, service)),
             ..ServiceChange::default()
         };
-        let integrations = service.integrations.as_ref().map(|all| {
-            each(&format!("{path}.integrations"), all, |path, it| {
-                let (routing_key, drawn) = reader.key(path, it.key.as_deref())?;
-                let kind = it.kind.as_deref().unwrap_or(EVENTS_V2).into();
-                Some(DesiredIntegration { name: it.name.trim().into(), kind, routing_key, drawn })
-            })
-        });
+        let integrations = service
+            .integrations
+            .as_ref()
+            .map(|all| each(&format!("{path}.integrations"), all, |path, it| reader.integration(path, it)));
         let rules = service.event_rules.as_ref();
         let desired = DesiredService {
             name: service.name.trim().into(),

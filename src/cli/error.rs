@@ -27,6 +27,10 @@ pub(super) enum Exit {
     Spooled,
     /// A check found problems.
     ProblemsFound,
+    /// For a mail server: return the mail to its sender.
+    MailRefused,
+    /// For a mail server: try again later.
+    MailDeferred,
     /// Ctrl-C.
     Interrupted,
     /// Exit code of the command that was run.
@@ -46,6 +50,8 @@ impl Exit {
             Self::PartlyDone => 7,
             Self::Spooled => 8,
             Self::ProblemsFound => 9,
+            Self::MailRefused => 65,
+            Self::MailDeferred => 75,
             Self::Interrupted => 130,
             Self::Child(code) => code,
         }
@@ -64,6 +70,8 @@ impl Exit {
             Self::PartlyDone => "partly_done",
             Self::Spooled => "spooled",
             Self::ProblemsFound => "found",
+            Self::MailRefused => "mail_refused",
+            Self::MailDeferred => "mail_deferred",
             Self::Interrupted => "interrupted",
             Self::Child(_) => "command",
         }

@@ -43,7 +43,7 @@ pub(super) const EXIT_CODES: &str = "\
 Exit codes:
   0 ok   1 failed   2 usage   3 unchanged (only with --error-unchanged)   4 token not accepted   5 not found
   6 server unreachable or too slow, or timed out (pd wait)   7 partly done   8 spooled, not yet accepted
-  9 problems found (pd check)   130 interrupted";
+  9 problems found (pd check)   65 mail refused   75 mail deferred (pd ingest mail)   130 interrupted";
 
 const FORMATTING: &str = "\
 -o sets the output format of lists and objects:

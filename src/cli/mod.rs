@@ -11,6 +11,7 @@ mod backup;
 mod bulk;
 mod calendar;
 mod change;
+mod change_event;
 mod change_status;
 mod check;
 mod child;
@@ -34,7 +35,9 @@ mod global;
 mod heartbeat;
 mod help;
 mod import;
+mod ingest;
 mod input;
+mod integration;
 mod journal;
 mod key;
 mod link;
@@ -181,6 +184,9 @@ enum Command {
     Service(service::Args),
     Rule(rule::Args),
     Maintenance(maintenance::Args),
+    Integration(integration::Args),
+    Change(change_event::Args),
+    Ingest(ingest::Args),
     Route(route::Args),
     Simulate(Box<simulate::Args>),
     Heartbeat(heartbeat::Args),
@@ -348,6 +354,9 @@ impl Command {
             Self::Service(args) => session.run_command(service::run, args),
             Self::Rule(args) => session.run_command(rule::run, args),
             Self::Maintenance(args) => session.run_command(maintenance::run, args),
+            Self::Integration(args) => session.run_command(integration::run, args),
+            Self::Change(args) => session.run_command(change_event::run, args),
+            Self::Ingest(args) => session.run_command(ingest::run, args),
             Self::Route(args) => session.run_command(route::run, args),
             Self::Simulate(args) => session.run_command(simulate::run, *args),
             Self::Heartbeat(args) => session.run_command(heartbeat::run, args),

@@ -12,11 +12,14 @@ use crate::domain::event::EventAddress;
 use crate::domain::incident::StoredEvent;
 use crate::door::RawEvents;
 use crate::drill::{self, run::Drills};
+use crate::inbound::Inbound;
+use crate::inbound::mail::Replies;
 use crate::incidents::Incidents;
-use crate::ingest::{CommandIntake, IngestError, SubmitError};
+use crate::ingest::{CommandIntake, IngestError, RejectReason, SubmitError};
 use crate::journal;
 use crate::stage;
 use crate::wire::rest::drill::{Drill, DrillKind, NewDrill};
+use crate::wire::rest::integration::Arrival;
 
 pub(super) struct RawEventSource(pub(super) RawEvents);
 
@@ -85,5 +88,22 @@ impl api::Commands for CommandSubmitter {
                 api::SubmitError::Unavailable { reason: refused.to_string(), retry_after: retry_after() }
             }
         })
+    }
+}
+
+#[async_trait]
+impl api::Senders for Inbound {
+    fn arrivals(&self, after: u64) -> Vec<Arrival> {
+        self.intake().arrivals(after)
+    }
+
+    async fn accept_mail(
+        &self,
+        raw: &[u8],
+        from: Option<String>,
+        to: &[String],
+        replies: &dyn Replies,
+    ) -> Result<(), RejectReason> {
+        Inbound::accept_mail(self, raw, from, to, replies).await
     }
 }

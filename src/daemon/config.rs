@@ -27,6 +27,9 @@ pub struct Config {
     /// The name of this process; without it, the machine's name.
     pub node: Option<String>,
     pub tls: Option<Tls>,
+    pub smtp: Smtp,
+    /// Gets the requests for Amazon's SNS, where this machine cannot reach Amazon itself.
+    pub sns_url: Option<Url>,
     pub store: Stores,
     pub deliver: deliver::Settings,
     pub retention: Retention,
@@ -34,6 +37,19 @@ pub struct Config {
     pub watch: Watch,
     /// Whether users who are on call together see each other's contact data.
     pub on_call_contacts: bool,
+}
+
+/// Mail that comes in.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Smtp {
+    /// `None`: mail comes only from `pd ingest mail`.
+    pub listen: Option<SocketAddr>,
+    /// For STARTTLS.
+    pub tls: Option<Tls>,
+    pub mail_bytes: u64,
+    pub connections: u64,
+    /// For each integration.
+    pub mails_per_minute: u64,
 }
 
 /// Certificate and key, both PEM, read again on SIGHUP.
@@ -125,6 +141,10 @@ fn top(top: &mut Section<'_, '_>) -> Config {
     let (public_url, html_origin) = (top.text("public_url", link), top.text("html_origin", link));
     let node = top.text("node", node);
     let tls = tls(&mut top.section("tls"));
+    let smtp = smtp(&mut top.section("smtp"), tls.as_ref());
+    let mut cloudwatch = top.section("cloudwatch");
+    let sns_url = cloudwatch.text("sns_url", http_url);
+    cloudwatch.finish();
     let store = stores(&mut top.section("store"));
     let deliver = deliver::Settings::read(&mut top.section("deliver"), public_url.as_ref());
     let retention = retention(&mut top.section("retention"));
@@ -140,6 +160,8 @@ fn top(top: &mut Section<'_, '_>) -> Config {
         html_origin,
         node,
         tls,
+        smtp,
+        sns_url,
         store,
         deliver,
         retention,
@@ -160,6 +182,20 @@ fn tls(section: &mut Section<'_, '_>) -> Option<Tls> {
         );
     }
     Some(Tls { cert: cert?, key: key? })
+}
+
+fn smtp(section: &mut Section<'_, '_>, of_http: Option<&Tls>) -> Smtp {
+    let own = section.text("cert", path).zip(section.text("key", path));
+    let smtp = Smtp {
+        listen: section.text("listen", listen),
+        tls: own.map(|(cert, key)| Tls { cert, key }).or_else(|| of_http.cloned()),
+        mail_bytes: section.text("size", at_least_a_megabyte).unwrap_or(64 << 20),
+        connections: section.integer("connections", 1..=10_000).unwrap_or(100),
+        mails_per_minute: section.integer("mails_per_minute", 1..=10_000_000).unwrap_or(600),
+    };
+    section.finish();
+    section.require_both("cert", "key");
+    smtp
 }
 
 fn retention(section: &mut Section<'_, '_>) -> Retention {

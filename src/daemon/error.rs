@@ -31,12 +31,18 @@ pub enum Error {
     Restored,
     #[error(transparent)]
     Bootstrap(#[from] bootstrap::Error),
+    #[error("cannot take mail on {address}: {reason}")]
+    ListenForMail { address: SocketAddr, reason: io::Error },
+    #[error("cannot take calls: {0}")]
+    Calls(String),
 }
 
 impl Error {
     /// What to do about it.
     pub fn hint(&self) -> Option<String> {
         match self {
+            Self::ListenForMail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
+            Self::Calls(_) => None,
             Self::Listen { reason, .. } if reason.kind() == io::ErrorKind::AddrInUse => Some(
                 "another process listens there; choose another address with --listen, such as 127.0.0.1:0"
                     .into(),

@@ -57,6 +57,7 @@ pub(super) async fn add_integration(
         kind: EVENTS_V2.into(),
         routing_key: ids.routing_key(),
         vendor: None,
+        setup: Default::default(),
     };
     submit(commands, Operation::CreateIntegration { service, integration: Box::new(integration) })
         .await

@@ -27,6 +27,7 @@ mod loading_gate;
 mod local_drill_host;
 mod local_monitor_host;
 mod local_tokens;
+mod mail_listener;
 mod mail_relays;
 mod message_previews;
 mod metrics;

@@ -1,10 +1,11 @@
 //! Runs a server, from opening its data directory to its last response.
 
+mod endpoints;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::Router;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -21,22 +22,20 @@ use super::latest_state::LocalReplicas;
 use super::listen::{self, Listener};
 use super::load::Load;
 use super::local_monitor_host::{self, LocalMonitorHost};
-use super::mail_relays::MailRelays;
+use super::mail_listener::MailListener;
 use super::signals::{SignalAction, Signals};
 use super::stages::{self, StageDeps, Stages};
 use super::startup::{self, Startup};
 use super::status::StatusSources;
 use super::stores::{StoreKind, Stores};
 use super::{
-    Error, ServeOptions, adapters, background, disk_space, loading_gate, local_drill_host, local_tokens,
-    message_previews, metrics, peers, request_limits, startup_secrets, terminal, tls,
+    Error, ServeOptions, background, disk_space, local_drill_host, local_tokens, peers, startup_secrets,
+    terminal, tls,
 };
-use crate::api;
 use crate::clock::{Offset, SharedClock, SystemClock, within};
 use crate::deliver::answers::{Callbacks, Polled};
 use crate::deliver::email::Email;
 use crate::domain::channel::Channel;
-use crate::door::RawEvents;
 use crate::drill::records::Records;
 use crate::drill::{self, run::Drills};
 use crate::ids::{SharedIds, SystemIds};
@@ -69,6 +68,7 @@ pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle
     let address = options.config.listen;
     let listener = listen::bind(address).await.map_err(|reason| Error::Listen { address, reason })?;
     let address = listener.local_addr().map_err(|reason| Error::Listen { address, reason })?;
+    let mail = MailListener::bind(&options.config).await?;
     let url = listen::base_url(&options.config, address);
 
     let shutdown = CancellationToken::new();
@@ -88,7 +88,8 @@ pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle
     let server =
         Server::build(&options, data_dir, stores, world, url.clone(), appends, (stages, faults)).await?;
     let first = server.first_start(&options).await?;
-    let router = server.router(&options.config);
+    let mail_tls = mail.as_ref().and_then(|it| it.certificate.clone());
+    let router = server.start_endpoints(&options.config, mail)?;
     server.start_self_monitor(&options.config)?;
     let (serving, publish_tls) = (server.serving.clone(), certificate.as_ref().map(|(send, _)| send.clone()));
     let listening = tokio::spawn(
@@ -114,7 +115,14 @@ pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle
     loop {
         match signals.next().await {
             SignalAction::Shutdown => break,
-            SignalAction::Reload => tls::reload(options.config.tls.as_ref(), publish_tls.as_ref()),
+            SignalAction::Reload => {
+                if mail_tls.is_some() {
+                    tls::reload(options.config.smtp.tls.as_ref(), mail_tls.as_ref());
+                }
+                if mail_tls.is_none() || publish_tls.is_some() {
+                    tls::reload(options.config.tls.as_ref(), publish_tls.as_ref());
+                }
+            }
         }
     }
     tracing::info!("draining; a second signal ends at once");
@@ -357,57 +365,6 @@ impl Server {
             tokio::spawn(peers::exchange_status(doors, process, self.peers.clone(), clock, shutdown));
         }
         process
-    }
-
-    fn router(&self, config: &Config) -> Router {
-        let doors = match &self.stores.kind {
-            StoreKind::Files(doors) => Some(Arc::clone(doors)),
-            StoreKind::Clusters(_) => None,
-        };
-        let whole = RawEvents::new(Arc::clone(&self.stores.doors), Arc::clone(&self.stores.archive));
-        let (streams, joins) = api::stream::subscribe_queue();
-        let doors_for_events = ingest::router(self.events.clone());
-        let deps = api::deps::Deps {
-            incidents: self.incidents.state.clone(),
-            notify: self.sources.notify.state.clone(),
-            state_reader: Arc::new(adapters::IncidentStateReader(self.incidents.replica.clone())),
-            subscriptions: streams,
-            archive: Arc::clone(&self.stores.archive),
-            events: Arc::new(adapters::RawEventSource(whole)),
-            commands: Arc::new(adapters::CommandSubmitter(self.commands.clone())),
-            event_routes: doors_for_events.clone(),
-            keyring: Arc::clone(&self.data_dir.keyring),
-            ids: Arc::clone(&self.world.ids),
-            clock: Arc::clone(&self.world.clock),
-            settings: api::deps::Settings {
-                public_url: config.public_url.clone(),
-                html_origin: config.html_origin.clone(),
-                tls: config.tls.is_some(),
-                requests_per_minute: config.limits.requests_per_minute,
-                streams_max: usize::try_from(config.limits.streams).unwrap_or(usize::MAX),
-                on_call_contacts: config.on_call_contacts,
-                channels: self.channels.clone(),
-                senders: self.sources.providers.senders.clone(),
-            },
-            process: self.publish_status(),
-            peers: self.peers.subscribe(),
-            drills: Arc::new(adapters::DrillService(self.start_drills())),
-            mail_relays: Arc::new(MailRelays::new(self.email.clone(), Arc::clone(&self.world.clock))),
-            previews: message_previews::create(config, &self.data_dir, &self.stores, &self.world, &self.url),
-            callbacks: self.callbacks.clone(),
-            metrics: metrics::renderer(
-                Arc::clone(&self.sources),
-                Arc::clone(self.sender.metrics()),
-                move || doors.as_ref().map(|doors| doors.commits()),
-            ),
-        };
-        tokio::spawn(api::stream::Hub::new(deps.clone(), joins).run(self.serving.clone()));
-        let polling = api::answers::poll(deps.clone(), self.polled.clone());
-        tokio::spawn(self.serving.clone().run_until_cancelled_owned(polling));
-        let rest = loading_gate::once_loaded(api::router(deps), self.incidents.status.clone());
-        let ids = Arc::clone(&self.world.ids);
-        let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);
-        api::normalize_paths(doors_for_events.fallback_service(rest))
     }
 
     /// Starts self-monitoring, until the shutdown.

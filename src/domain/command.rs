@@ -26,7 +26,7 @@ use super::policy::{Strategy, Target};
 use super::rule::{Rule, RuleScope};
 use super::schedule::changes::{CalendarChange, NewFeed, NewOverride, ScheduleChange};
 use super::sealed::{Sealed, SealedKey};
-use super::service::{Grouping, RoutingKey, UrgencyRule};
+use super::service::{Grouping, IntegrationSetup, RoutingKey, UrgencyRule};
 use super::support_hours::{ScheduledAction, SupportHours};
 use super::team::TeamChange;
 use super::time::Timestamp;
@@ -241,6 +241,8 @@ pub enum Operation {
         service: ServiceId,
         id: IntegrationId,
         name: Option<Arc<str>>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        setup: IntegrationSetup,
     },
     /// Its routing key becomes unknown.
     DeleteIntegration {
@@ -606,6 +608,8 @@ pub struct NewIntegration {
     /// Generated for it.
     pub routing_key: RoutingKey,
     pub vendor: Option<ObjectId>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub setup: IntegrationSetup,
 }
 
 /// Settings of an escalation policy. `None` leaves a field unchanged, or takes the default in a new policy.

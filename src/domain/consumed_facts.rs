@@ -54,6 +54,10 @@ impl incidents::fact::FactName {
             | Self::TokenRevoked
             | Self::CloseRemembered
             | Self::EventTaken
+            | Self::ChangeRecorded
+            | Self::ChangeRelated
+            | Self::RequestDecided
+            | Self::AlertEdited
             | Self::IncidentOpened
             | Self::AlertRepeated
             | Self::AlertResolved

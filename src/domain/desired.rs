@@ -21,7 +21,7 @@ use super::policy::Strategy;
 use super::rule::Rule;
 use super::schedule::Restriction;
 use super::sealed::{Sealed, SealedKey};
-use super::service::RoutingKey;
+use super::service::{IntegrationSetup, RoutingKey};
 use super::team::TeamRole;
 use super::time::Timestamp;
 use super::user::{Channel, Occasion, Role, Urgency};
@@ -198,6 +198,8 @@ pub struct DesiredIntegration {
     pub routing_key: RoutingKey,
     /// Whether the key was generated; an existing one may stay instead.
     pub drawn: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub setup: IntegrationSetup,
 }
 
 /// A heartbeat without the recorded state.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 use uuid::Uuid;
 
+use super::directions::Directions;
 use super::service::RoutingKey;
 use super::time::Timestamp;
 
@@ -32,7 +33,9 @@ impl fmt::Debug for EventAddress {
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::EnumString)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::EnumString, strum::IntoStaticStr,
+)]
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase")]
 pub enum EventAction {
@@ -42,6 +45,13 @@ pub enum EventAction {
     Acknowledge,
     /// Resolves the alert.
     Resolve,
+}
+
+impl EventAction {
+    /// As PagerDuty spells it.
+    pub fn as_str(self) -> &'static str {
+        self.into()
+    }
 }
 
 /// Reported by the sender. The worst sorts first.
@@ -102,6 +112,7 @@ pub struct Event {
     pub assumptions: Option<Arc<str>>,
     /// For event rules.
     pub body: RawBody,
+    pub directions: Option<Arc<Directions>>,
 }
 
 /// The part of an event that the state keeps, each text cut to its own limit: see [`EventExcerpt::cut`]. The rest is

@@ -159,6 +159,16 @@ const NUMBER_BITS: u32 = 38;
 pub struct IdKey(pub [u64; 2]);
 
 impl IdKey {
+    /// The id of something that every account has. These count down from the end, which no created object reaches.
+    pub fn built_in(self, n: u64) -> ObjectId {
+        self.object_id(OBJECTS - 1 - n)
+    }
+
+    /// P1 for 0, up to P5.
+    pub fn priority(self, n: u64) -> PriorityId {
+        PriorityId(self.built_in(10 + n))
+    }
+
     /// The id of the n-th configuration object ever created, from 0.
     ///
     /// # Panics

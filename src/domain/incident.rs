@@ -497,6 +497,7 @@ impl LogEntry {
             | LogEntryKind::NoteDeleted { .. }
             | LogEntryKind::Linked { .. }
             | LogEntryKind::LinkRemoved { .. }
+            | LogEntryKind::PrecededByChange { .. }
             | LogEntryKind::StatusUpdated { .. }
             | LogEntryKind::Snoozed { .. }
             | LogEntryKind::MergedFrom { .. }
@@ -621,6 +622,12 @@ pub enum LogEntryKind {
         href: Arc<str>,
         /// May be empty.
         text: Arc<str>,
+    },
+    /// Its service was changed shortly before it opened. From format 5 on.
+    PrecededByChange {
+        summary: Arc<str>,
+        href: Option<Arc<str>>,
+        made_at: Timestamp,
     },
     /// Replaces a removed link.
     LinkRemoved {

@@ -93,6 +93,7 @@ impl EventType {
             | LogEntryKind::NoteDeleted { .. }
             | LogEntryKind::Linked { .. }
             | LogEntryKind::LinkRemoved { .. }
+            | LogEntryKind::PrecededByChange { .. }
             | LogEntryKind::SubscribersChanged { .. }
             | LogEntryKind::Snoozed { .. }
             | LogEntryKind::Reminded { .. }

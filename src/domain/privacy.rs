@@ -146,9 +146,9 @@ pub fn placeholder_id(text: &str) -> Option<ObjectId> {
 }
 
 pub fn key_of(state: &State, id: ObjectId) -> Option<RoutingKey> {
-    let integration = state.services.referrers(id).find_map(|service| service.integration(IntegrationId(id)));
+    let integration = state.integration(IntegrationId(id));
     let heartbeat = || state.heartbeats.get(&HeartbeatId(id)).map(|it| it.key);
-    integration.map(|it| it.routing_key).or_else(heartbeat)
+    integration.map(|(_, it)| it.routing_key).or_else(heartbeat)
 }
 
 const KEY_LEN: usize = 32;

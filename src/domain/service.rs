@@ -8,13 +8,18 @@ use std::time::Duration;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use strum::VariantArray;
 
+use super::desired::fold_name;
 use super::event::Severity;
 use super::id::{IntegrationId, ObjectId, PolicyId, ServiceId};
 use super::incidents::state::State;
 use super::incidents::table::{Object, Table};
+use super::sealed::{Sealed, SealedKey};
 use super::support_hours::{self, ScheduledAction, SupportHours, UrgencyChange};
 use super::time::Timestamp;
 use super::user::Urgency;
+use crate::fields::{is_default, present};
+use crate::integration::IntegrationKind;
+use crate::integration::settings::Settings;
 use crate::kind::Kind;
 
 /// Something that can fail, and that users are responsible for.
@@ -186,6 +191,41 @@ pub struct Integration {
     pub routing_key: RoutingKey,
     pub vendor: Option<ObjectId>,
     pub created_at: Timestamp,
+    /// From format 5 on.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub settings: Arc<Settings>,
+    /// If it has one, only signed requests are accepted. From format 5 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<SigningSecret>,
+}
+
+impl Integration {
+    pub fn sender(&self) -> IntegrationKind {
+        IntegrationKind::of_type(&self.kind)
+    }
+
+    /// Its mail address, in lower case.
+    pub fn mail_address(&self) -> Option<String> {
+        self.settings.integration_email.as_deref().map(fold_name)
+    }
+}
+
+/// What a sender signs its requests with.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct SigningSecret {
+    /// Seals the text.
+    pub key: SealedKey,
+    pub text: Sealed,
+}
+
+/// A change of an integration's settings and secret. `None` leaves a field unchanged. From format 5 on.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct IntegrationSetup {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<Arc<Settings>>,
+    /// `Some(None)` removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub secret: Option<Option<SigningSecret>>,
 }
 
 /// 32 letters or digits; generated ones are lower-case hex. It allows sending events, and nothing else.

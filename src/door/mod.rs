@@ -8,6 +8,7 @@ mod event;
 mod flat;
 mod index;
 mod json;
+pub mod lenient;
 mod long;
 mod normalize;
 mod raw_events;

@@ -467,7 +467,7 @@ fn shown(text: &str) -> String {
 }
 
 /// Shortens a key to the allowed length; different keys stay different.
-fn shortened(key: String) -> String {
+pub(super) fn shortened(key: String) -> String {
     if key.chars().count() <= DEDUP_KEY_CHARS_MAX {
         return key;
     }

@@ -1,8 +1,11 @@
 //! The framing of a batch of events: a head line of JSON, then the body as it was received, then a line feed.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use crate::domain::directions::Directions;
 use crate::domain::event::DedupKey;
 use crate::domain::heartbeat::PingKind;
 use crate::domain::service::RoutingKey;
@@ -14,7 +17,7 @@ pub const EVENT_BYTES_MAX: usize = 524_288;
 pub const EVENT_BYTES_READ: usize = 8 << 20;
 
 /// What a door knows of an event besides its body.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Head {
     /// UUID v7, fixed before the first append.
     pub id: Uuid,
@@ -33,6 +36,12 @@ pub struct Head {
     /// Set for a heartbeat's ping: the routing key is the heartbeat's, and the body whatever came with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ping: Option<PingHead>,
+    /// From format 5 of the state on, like `is_change`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directions: Option<Arc<Directions>>,
+    /// Whether the body is a [`ChangeReport`](crate::domain::change_event::ChangeReport).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_change: bool,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -99,6 +108,8 @@ mod tests {
 
     fn head(len: usize) -> Head {
         Head {
+            directions: None,
+            is_change: false,
             id: Uuid::from_u128(7),
             at: Timestamp::from_millis(5),
             len,

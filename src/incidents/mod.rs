@@ -89,6 +89,7 @@ impl Stage for Incidents {
             Input::Command(command) => (Some(command.id), None),
             Input::Poison(poison) => (poison.command_id, poison.routing_key),
             Input::Ping(_)
+            | Input::Change(_)
             | Input::Notify(_)
             | Input::DoorRegistered { .. }
             | Input::DoorDrained { .. }

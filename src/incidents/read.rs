@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use uuid::Uuid;
 
+use crate::domain::change_event::IncomingChange;
 use crate::domain::command::Command;
 use crate::domain::event::{Event, EventAddress, RawBody, ellipsis};
 use crate::domain::heartbeat::{DETAIL_CHARS_MAX, Ping};
@@ -86,7 +87,8 @@ fn events(door: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
             match record {
                 Ok(record) => {
                     let accepted_at = record.head.at;
-                    let input = ping(address, &record).unwrap_or_else(|| event(address, record, &entry.body));
+                    let other = ping(address, &record).or_else(|| change(&record));
+                    let input = other.unwrap_or_else(|| event(address, record, &entry.body));
                     SourceInput { accepted_at, input: Some(input) }
                 }
                 Err(damage) => {
@@ -117,6 +119,16 @@ fn ping(address: EventAddress, record: &Record<'_>) -> Option<Input> {
     }))
 }
 
+/// A change event, if it is one.
+fn change(Record { head, body }: &Record<'_>) -> Option<Input> {
+    Some(Input::Change(Box::new(IncomingChange {
+        routing_key: head.routing_key.filter(|_| head.is_change)?,
+        id: head.sent_as.unwrap_or(head.id),
+        accepted_at: head.at,
+        report: serde_json::from_slice(body).ok()?,
+    })))
+}
+
 fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
     let head = record.head;
     let poison = |routing_key, reason: String| {
@@ -142,6 +154,7 @@ fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
         dedup_key,
         digest: parsed.excerpt,
         assumptions: parsed.assumed,
+        directions: head.directions,
         body: RawBody(anew.unwrap_or_else(|| entry.slice_ref(record.body))),
     })
 }

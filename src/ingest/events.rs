@@ -8,7 +8,8 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use super::{Admission, Deps, IngestError, Limits, Writer};
+use super::arrivals::{Arrivals, Origin, Stored, VIA_EVENTS};
+use super::{Admission, Deps, IngestError, Limits, Writer, Written};
 use crate::domain::event::DedupKey;
 use crate::domain::incidents::state::State;
 use crate::domain::service::RoutingKey;
@@ -21,6 +22,7 @@ pub struct EventIntake {
     pub(super) writer: Writer,
     pub(super) admission: Admission,
     pub(super) limits: Limits,
+    pub(super) arrivals: Arc<Arrivals>,
     /// Set by a drill: store every event twice, like a sender that repeats itself.
     twice: watch::Receiver<bool>,
 }
@@ -56,6 +58,33 @@ pub enum RejectReason {
     Later(IngestError),
 }
 
+impl RejectReason {
+    pub fn invalid(status: StatusCode, error: impl Into<String>) -> Self {
+        InvalidEvent::new(status, EventResponse::invalid(vec![error.into()])).into()
+    }
+
+    /// It may be accepted later.
+    pub fn unavailable(error: impl Into<String>) -> Self {
+        IngestError::Store(error.into()).into()
+    }
+
+    /// For senders that retry only after an error of the server.
+    pub fn status(&self) -> StatusCode {
+        match self {
+            Self::Invalid(invalid) => invalid.status,
+            Self::Later(_) => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+
+    /// The reasons, for people.
+    pub fn text(&self) -> String {
+        match self {
+            Self::Invalid(invalid) => invalid.answer.errors.join("; "),
+            Self::Later(error) => error.to_string(),
+        }
+    }
+}
+
 impl From<IngestError> for RejectReason {
     fn from(refused: IngestError) -> Self {
         Self::Later(refused)
@@ -70,7 +99,7 @@ impl From<InvalidEvent> for RejectReason {
 
 impl EventIntake {
     pub fn new(deps: Deps, writer: Writer, admission: Admission, limits: Limits) -> Self {
-        Self { deps, writer, admission, limits, twice: watch::channel(false).1 }
+        Self { deps, writer, admission, limits, arrivals: Arc::default(), twice: watch::channel(false).1 }
     }
 
     /// Stores every event twice while `twice` is true.
@@ -89,6 +118,14 @@ impl EventIntake {
 
     /// Stores the event, and returns its dedup key.
     pub async fn accept(&self, event: &IncomingEvent) -> Result<String, RejectReason> {
+        self.accept_via(VIA_EVENTS, event).await.inspect_err(|refusal| {
+            let key = event.routing_key.or_else(|| guess_routing_key(&event.body));
+            self.refused(Origin { via: VIA_EVENTS, key }, refusal);
+        })
+    }
+
+    /// The same for an event that came to another endpoint, which reports a refusal itself.
+    pub async fn accept_via(&self, via: &'static str, event: &IncomingEvent) -> Result<String, RejectReason> {
         self.check_open()?;
         let IncomingEvent { body, routing_key: given, charset, idempotency_key: sent_as } = event;
         // Before parsing, so that a refusal costs nothing. The parsed key decides for whom the event counts.
@@ -102,28 +139,38 @@ impl EventIntake {
         let permit = self.admission.enter(sender, body.len()).ok_or(IngestError::Overloaded)?;
         self.check_key(&parsed, *given).await?;
 
-        let now = self.deps.clock.now();
-        let id = self.deps.ids.uuid(now);
-        let sent_as =
-            sent_as.as_ref().map(|sent_as| event_id(sent_as, parsed.routing_key.or(*given), &parsed));
-        let (made, dedup_key) = match &parsed.dedup_key {
-            Some(key) => (None, key.to_string()),
-            None => {
-                // A retry gets the same key.
-                let key = sent_as.unwrap_or(id).simple().to_string();
-                (Some(DedupKey(Arc::from(key.as_str()))), key)
-            }
-        };
-        let routing_key = given.filter(|_| parsed.routing_key.is_none());
-        // Processes that only read the first format would lose it, and one of them might decide.
-        let sent_as = sent_as.filter(|_| self.deps.state.borrow().format >= 2);
-        let head = Head { id, at: now, len: body.len(), dedup_key: made, routing_key, sent_as, ping: None };
-        self.store(sender, &head, body).await?;
+        let (head, dedup_key) = self.head(&parsed, *given, sent_as.as_deref(), body.len());
+        let written = self.store(sender, &head, body).await?;
         if *self.twice.borrow() {
             self.store_duplicate(sender, &head, body).await;
         }
         drop(permit);
-        Ok(dedup_key)
+        let origin = Origin { via, key: parsed.routing_key.or(*given) };
+        self.arrivals.stored(head.at, origin, written, Stored::event(&parsed, dedup_key.clone()));
+        Ok(dedup_key.to_string())
+    }
+
+    /// The head of an event, and its dedup key.
+    pub(super) fn head(
+        &self,
+        parsed: &ParsedEvent,
+        given: Option<RoutingKey>,
+        sent_as: Option<&str>,
+        len: usize,
+    ) -> (Head, DedupKey) {
+        let head = self.new_head(given.filter(|_| parsed.routing_key.is_none()), len);
+        let sent_as = sent_as.map(|sent_as| event_id(sent_as, parsed.routing_key.or(given), parsed));
+        // A retry gets the same key.
+        let generate = || DedupKey(sent_as.unwrap_or(head.id).simple().to_string().into());
+        let key = parsed.dedup_key.clone().unwrap_or_else(generate);
+        // Processes that only read the first format would lose it, and one of them might decide.
+        let sent_as = sent_as.filter(|_| self.deps.state.borrow().format >= 2);
+        (Head { dedup_key: parsed.dedup_key.is_none().then(|| key.clone()), sent_as, ..head }, key)
+    }
+
+    pub(super) fn new_head(&self, routing_key: Option<RoutingKey>, len: usize) -> Head {
+        let at = self.deps.clock.now();
+        Head { id: self.deps.ids.uuid(at), at, len, routing_key, ..Head::default() }
     }
 
     /// Stores an event or a ping.
@@ -132,10 +179,10 @@ impl EventIntake {
         sender: Option<RoutingKey>,
         head: &Head,
         body: &[u8],
-    ) -> Result<(), IngestError> {
+    ) -> Result<Written, IngestError> {
         let mut record = Vec::with_capacity(body.len() + 200);
         door::encode(head, body, &mut record);
-        self.writer.write(sender, record, self.limits.answer_timeout).await.map(drop)
+        self.writer.write(sender, record, self.limits.answer_timeout).await
     }
 
     /// Stores an event again under a new id. A failure is of no concern to its sender.
@@ -165,11 +212,20 @@ impl EventIntake {
         self.deps.latest.latest().await.filter(|state| !has(state))
     }
 
+    /// Refuses the key of an integration that has a secret: otherwise the key alone would do at another endpoint.
+    pub fn check_unsigned(&self, key: RoutingKey) -> Result<(), RejectReason> {
+        if self.deps.state.borrow().integration_with_key(key).is_some_and(|(_, it)| it.secret.is_some()) {
+            let error = "this integration takes only signed webhooks: use the key of another one";
+            return Err(RejectReason::invalid(StatusCode::BAD_REQUEST, error));
+        }
+        Ok(())
+    }
+
     /// Refuses an unknown routing key.
     async fn check_key(&self, parsed: &ParsedEvent, given: Option<RoutingKey>) -> Result<(), RejectReason> {
         let Some(key) = parsed.routing_key.or(given) else { return Ok(()) };
         match self.latest_without(|state| state.routing_keys.contains_key(&key)).await {
-            None => Ok(()),
+            None => self.check_unsigned(key),
             // A cluster is set up a while after the start, and its first key may be in use by then.
             Some(state) if state.account.is_none() => {
                 Err(IngestError::Store("this installation is not set up yet".into()).into())
@@ -182,7 +238,7 @@ impl EventIntake {
     }
 }
 
-fn invalid(error: EventError) -> RejectReason {
+pub(super) fn invalid(error: EventError) -> RejectReason {
     let answer = match error {
         EventError::Syntax(reason) => {
             EventResponse::unrecognized(vec![format!("JSON parse error: {reason}")])
@@ -198,6 +254,10 @@ fn event_id(sent_as: &str, routing_key: Option<RoutingKey>, parsed: &ParsedEvent
     let key = routing_key.map(|key| key.to_string()).unwrap_or_default();
     let dedup_key = parsed.dedup_key.as_ref().map(ToString::to_string).unwrap_or_default();
     let whole = format!("{key}\n{:?}\n{}\n{sent_as}\n{dedup_key}", parsed.action, sent_as.len());
+    hashed_id(&whole)
+}
+
+pub(super) fn hashed_id(whole: &str) -> Uuid {
     let mut bytes = [0; 16];
     bytes.copy_from_slice(&Sha256::digest(whole.as_bytes())[..16]);
     uuid::Builder::from_custom_bytes(bytes).into_uuid()

@@ -10,6 +10,7 @@ use http_body_util::BodyExt as _;
 use url::form_urlencoded;
 
 use super::IngestError;
+use super::arrivals::{Origin, Stored, VIA_HEARTBEAT};
 use super::events::{EventIntake, InvalidEvent, RejectReason};
 use super::http::{charset, json_response};
 use crate::clock::within;
@@ -56,7 +57,10 @@ async fn respond(door: &EventIntake, key: &str, kind: Option<PingKind>, request:
     };
     match accept(door, key, kind, request).await {
         Ok(()) => json_response(StatusCode::OK, &EventResponse::ping_accepted(), None),
-        Err(refusal) => door.refusal_response(refusal).await,
+        Err(refusal) => {
+            door.refused(Origin { via: VIA_HEARTBEAT, key: key.parse().ok() }, &refusal);
+            door.refusal_response(refusal).await
+        }
     }
 }
 
@@ -81,21 +85,20 @@ async fn accept(
     drop(reading);
     let text = encoding::decode(&body, charset.as_deref()).text;
     let body = truncate_middle(&text, CHARS_KEPT);
-    let body = body.as_bytes();
-    let permit = door.admission.enter(sender, body.len()).ok_or(IngestError::Overloaded)?;
-    let now = door.deps.clock.now();
-    let head = Head {
-        id: door.deps.ids.uuid(now),
-        at: now,
-        len: body.len(),
-        dedup_key: None,
-        routing_key: Some(key),
-        sent_as: None,
-        ping: Some(PingHead { kind, made_at }),
-    };
-    door.store(sender, &head, body).await?;
-    drop(permit);
-    Ok(())
+    door.store_ping(key, PingHead { kind, made_at }, body.as_bytes()).await
+}
+
+impl EventIntake {
+    /// Stores a ping of the heartbeat with this key.
+    pub async fn store_ping(&self, key: RoutingKey, ping: PingHead, body: &[u8]) -> Result<(), RejectReason> {
+        self.check_open()?;
+        let sender = Some(self.sender(key));
+        let _permit = self.admission.enter(sender, body.len()).ok_or(IngestError::Overloaded)?;
+        let head = Head { ping: Some(ping), ..self.new_head(Some(key), body.len()) };
+        let written = self.store(sender, &head, body).await?;
+        self.arrivals.stored(head.at, Origin { via: VIA_HEARTBEAT, key: Some(key) }, written, Stored::Ping);
+        Ok(())
+    }
 }
 
 /// The beginning and the end of what arrived of a body in time.

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::arrivals::{Origin, VIA_EVENTS};
 use super::events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
 use super::{IngestError, heartbeat};
 use crate::clock::{is_timeout, within};
@@ -50,26 +51,13 @@ async fn enqueue(Extract(events): Extract<Arc<EventIntake>>, request: Request<Bo
 
 impl EventIntake {
     async fn take(&self, request: Request<Body>) -> Result<String, RejectReason> {
-        self.check_open()?;
         let (head, body) = request.into_parts();
-        // Refuse before reading, so that it costs nothing; reserve memory as the body arrives, so that silent clients
-        // cost nothing.
-        let announced = head
-            .headers
-            .get(header::CONTENT_LENGTH)
-            .and_then(|length| length.to_str().ok()?.parse::<u64>().ok())
-            .map_or(EVENT_BYTES_MAX, |length| usize::try_from(length).unwrap_or(usize::MAX));
-        if announced > EVENT_BYTES_READ {
-            return Err(too_large());
-        }
-        let routing_key = key_in_header(&head.headers)?;
-        let sender = routing_key.map(|key| self.sender(key));
-        if !self.admission.may_wait(sender, announced.min(EVENT_BYTES_MAX)) {
-            return Err(IngestError::Overloaded.into());
-        }
-        let permit =
-            self.admission.permit_body(sender, announced.min(FIRST_BYTES)).ok_or(IngestError::Overloaded)?;
-        let (body, _long) = self.read_body(body, announced, permit).await?;
+        let refused = |key, refusal: &RejectReason| self.refused(Origin { via: VIA_EVENTS, key }, refusal);
+        let routing_key = key_in_header(&head.headers).inspect_err(|it| refused(None, it))?;
+        let (body, _long) = self
+            .receive(routing_key, &head.headers, body)
+            .await
+            .inspect_err(|it| refused(routing_key, it))?;
         // An unreadable idempotency key is no reason to refuse an event.
         let sent_as = head.headers.get("idempotency-key").and_then(|id| id.to_str().ok());
         let sent_as = sent_as.map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned);
@@ -82,8 +70,33 @@ impl EventIntake {
         .await
     }
 
-    /// Reads a body. The second permit is for one that is too long to be stored; it is held as long as all of it is
-    /// needed.
+    /// Reads the body of a sender's request, within the limits. The permit is for one that is too long to be stored: hold it
+    /// as long as the body.
+    pub async fn receive(
+        &self,
+        key: Option<RoutingKey>,
+        headers: &HeaderMap,
+        body: Body,
+    ) -> Result<(Bytes, Option<OwnedSemaphorePermit>), RejectReason> {
+        self.check_open()?;
+        // Refuse before reading, so that it costs nothing; reserve memory as the body arrives, so that silent clients
+        // cost nothing.
+        let announced = headers
+            .get(header::CONTENT_LENGTH)
+            .and_then(|length| length.to_str().ok()?.parse::<u64>().ok())
+            .map_or(EVENT_BYTES_MAX, |length| usize::try_from(length).unwrap_or(usize::MAX));
+        if announced > EVENT_BYTES_READ {
+            return Err(too_large());
+        }
+        let sender = key.map(|key| self.sender(key));
+        if !self.admission.may_wait(sender, announced.min(EVENT_BYTES_MAX)) {
+            return Err(IngestError::Overloaded.into());
+        }
+        let permit =
+            self.admission.permit_body(sender, announced.min(FIRST_BYTES)).ok_or(IngestError::Overloaded)?;
+        self.read_body(body, announced, permit).await
+    }
+
     async fn read_body(
         &self,
         mut body: Body,
@@ -141,7 +154,8 @@ impl EventIntake {
         Err(invalid(status, EventResponse::unrecognized(vec![error])))
     }
 
-    pub(super) async fn refusal_response(&self, refusal: RejectReason) -> Response {
+    /// The answer of Events v2, after a pause if the sender shall retry.
+    pub async fn refusal_response(&self, refusal: RejectReason) -> Response {
         let refused = match refusal {
             RejectReason::Invalid(InvalidEvent { status, answer: body }) => {
                 return json_response(status, &body, None);
@@ -177,7 +191,7 @@ fn key_in_header(headers: &HeaderMap) -> Result<Option<RoutingKey>, RejectReason
 }
 
 /// The encoding that the sender declares: `application/json; charset=iso-8859-1`.
-pub(super) fn charset(headers: &HeaderMap) -> Option<String> {
+pub fn charset(headers: &HeaderMap) -> Option<String> {
     let kind = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
     let named = kind.split(';').skip(1).find_map(|part| {
         let (name, value) = part.split_once('=')?;

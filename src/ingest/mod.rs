@@ -4,11 +4,13 @@
 //! Inputs are checked only as far as it takes to refuse what can never be accepted.
 
 mod admission;
+mod arrivals;
 mod commands;
 mod events;
 mod heartbeat;
 mod http;
 mod registration;
+mod translated;
 mod writer;
 
 use std::sync::Arc;
@@ -17,10 +19,12 @@ use tokio::sync::watch;
 use uuid::Uuid;
 
 pub use admission::{Admission, Gauge, Limits};
+pub use arrivals::Origin;
 pub use commands::{CommandIntake, SubmitError};
 pub use events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
-pub use http::router;
+pub use http::{charset, router};
 pub use registration::{close_others, register};
+pub use translated::{Content, Translated};
 pub use writer::{Writer, Written};
 
 use crate::clock::SharedClock;

@@ -17,7 +17,7 @@ use crate::mutants::{self, Mutant};
 use crate::overload::{RetryBudget, Ticket};
 use crate::stage::WakeReason;
 
-/// Target size of a batch. An input is never split; the largest has half a mebibyte.
+/// Target size of a batch. An input is never split; the largest fills an entry.
 const BATCH_BYTES: usize = 256 << 10;
 
 /// Maximum number of inputs in one entry.
@@ -43,6 +43,8 @@ pub struct Written {
 
 struct Input {
     sender: Option<RoutingKey>,
+    /// Number of events in `record`.
+    count: u32,
     record: Vec<u8>,
     came_at: Duration,
     ticket: Ticket,
@@ -123,10 +125,21 @@ impl Writer {
         record: Vec<u8>,
         patience: Duration,
     ) -> Result<Written, IngestError> {
+        self.write_all(sender, record, 1, patience).await
+    }
+
+    /// As [`Self::write`], for `count` events that are stored together or not at all. Returns the place of the first.
+    pub(super) async fn write_all(
+        &self,
+        sender: Option<RoutingKey>,
+        record: Vec<u8>,
+        count: u32,
+        patience: Duration,
+    ) -> Result<Written, IngestError> {
         let (reply, answer) = oneshot::channel();
         let waiting = CancelOnDrop(Ticket::default());
         let (came_at, ticket) = (self.clock.monotonic(), waiting.0.clone());
-        let input = Input { sender, record, came_at, ticket, reply };
+        let input = Input { sender, count, record, came_at, ticket, reply };
         match self.inputs.try_send(input) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => return Err(IngestError::Overloaded),
@@ -224,11 +237,14 @@ impl Task {
             }
             match self.append(door, body.clone(), waiting).await {
                 WriteResult::Written(seq) => {
-                    self.admission.stored(door, seq, waiting.iter().map(|input| input.sender));
+                    let senders = waiting.iter().flat_map(|input| (0..input.count).map(|_| input.sender));
+                    self.admission.stored(door, seq, senders);
                     self.deps.wake(WakeReason::Doors);
-                    for (index, input) in (0..).zip(waiting.drain(..)) {
+                    let mut index = 0;
+                    for input in waiting.drain(..) {
                         // A sender that has given up retries with the same key.
                         let _ = input.reply.send(Ok(Written { door, seq, index }));
+                        index += input.count;
                     }
                     return;
                 }

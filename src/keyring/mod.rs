@@ -10,6 +10,7 @@ pub mod codes;
 pub mod endpoint;
 mod file;
 pub mod links;
+mod signing;
 
 use std::io;
 use std::path::{Path, PathBuf};

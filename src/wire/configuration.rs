@@ -336,6 +336,12 @@ pub struct Integration {
     /// Generated if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
+    /// What its sender signs with; never exported. An empty text removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<String>,
+    /// Unchanged if omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<crate::integration::settings::Settings>,
 }
 
 /// Identified by its name.

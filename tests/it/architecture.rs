@@ -12,7 +12,25 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("kind", &[]),
     ("fields", &[]),
     ("mutants", &[]),
-    ("domain", &["fields", "kind", "mutants"]),
+    ("integration", &["fields", "kind"]),
+    ("domain", &["fields", "integration", "kind", "mutants"]),
+    ("senders", &["domain", "integration", "encoding", "wire", "door::lenient"]),
+    (
+        "inbound",
+        &[
+            "domain",
+            "integration",
+            "clock",
+            "ids",
+            "keyring",
+            "mutex",
+            "door",
+            "ingest",
+            "senders",
+            "deliver::email::ReplyAddress",
+            "deliver::twilio::incoming",
+        ],
+    ),
     ("clock", &["domain"]),
     ("ids", &["domain"]),
     ("backoff", &["ids"]),
@@ -26,7 +44,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("latency_window", &[]),
     ("sqlite", &["disk", "mutex"]),
     ("keyring", &["domain", "ids", "disk"]),
-    ("wire", &["fields", "kind"]),
+    ("wire", &["fields", "integration", "kind"]),
     ("overload", &["domain", "latency_window"]),
     (
         "cassandra",
@@ -65,6 +83,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "ingest",
         &[
+            "mutex",
             "domain",
             "mutants",
             "clock",
@@ -107,6 +126,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "as_code",
         &[
+            "integration",
+            "senders",
             "kind",
             "address",
             "domain",
@@ -122,6 +143,10 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "api",
         &[
+            "integration",
+            "senders",
+            "inbound::mail",
+            "ingest::RejectReason",
             "kind",
             "address",
             "domain",
@@ -146,6 +171,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "daemon",
         &[
+            "inbound",
             "kind",
             "domain",
             "clock",
@@ -180,6 +206,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "client",
         &[
+            "integration",
             "kind",
             "address",
             "domain::channel",
@@ -196,6 +223,8 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
+            "integration",
+            "senders",
             "kind",
             "address",
             "domain::channel",

@@ -40,7 +40,7 @@ fn blocks(text: &str) -> Vec<Block> {
 }
 
 /// The README and the pages that continue it. Their commands run in this order.
-const GUIDE: [&str; 7] = [
+const GUIDE: [&str; 8] = [
     "README.md",
     "docs/getting-started.md",
     "docs/events.md",
@@ -48,6 +48,7 @@ const GUIDE: [&str; 7] = [
     "docs/configuration.md",
     "docs/operation.md",
     "docs/notifications.md",
+    "docs/senders.md",
 ];
 
 fn guide_blocks(kind: &str) -> Vec<String> {
@@ -128,7 +129,7 @@ fn every_command_of_the_page_on_cassandra_parses() {
 fn configuration_files_in_the_guides_can_be_applied() {
     let rig = Rig::start();
     rig.apply(&serde_json::json!({}));
-    for block in page_blocks("docs/notifications.md", "toml config") {
+    for block in blocks_of_pages(&["docs/notifications.md", "docs/senders.md"], "toml config") {
         fs::write(rig.home().join("page.toml"), block).unwrap();
         rig.ok(&["apply", "-f", rig.home().join("page.toml").to_str().unwrap()]);
     }

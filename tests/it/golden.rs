@@ -95,6 +95,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
             "4/webhooks-incidents.jsonl",
             "4/answers-incidents.jsonl",
             "4/notices-incidents.jsonl",
+            "5/senders-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );

@@ -40,6 +40,57 @@ const ROWS: &[(&str, &[Row])] = &[
         ],
     ),
     (
+        "Senders",
+        &[
+            (
+                "the alerts of one webhook",
+                "senders/event",
+                "REQUEST_BYTES_MAX",
+                "they lose details; then one alert counts the rest",
+            ),
+            (
+                "items of a list in a generic webhook",
+                "senders/generic",
+                "ITEMS_MAX",
+                "one alert counts the rest",
+            ),
+            ("characters of a mail's text", "senders/mail/rules", "BODY_CHARS_MAX", "the middle is removed"),
+            (
+                "what is read of one text in a mail",
+                "senders/mail/collector",
+                "TEXT_BYTES_MAX",
+                "the rest is skipped",
+            ),
+            ("what is read of a mail", "senders/mail/collector", "KEPT_BYTES_MAX", "the rest is skipped"),
+            ("parts of a mail", "senders/mail/collector", "PARTS_MAX", "the rest is skipped"),
+            (
+                "recipients of a mail",
+                "inbound/mail",
+                "RECIPIENTS_MAX",
+                "452: the sender sends it again for the others",
+            ),
+            (
+                "conditions and values of an integration for mail",
+                "senders/mail/rules",
+                "PATTERNS_MAX",
+                REFUSED,
+            ),
+            (
+                "change events of a service",
+                "domain/change_event",
+                "CHANGE_EVENTS_MAX",
+                "the oldest is removed",
+            ),
+            (
+                "results of requests to Opsgenie's API",
+                "domain/incidents/evolve/intake",
+                "REQUEST_RESULTS_MAX",
+                "the oldest is removed",
+            ),
+            ("arrivals that a process lists", "ingest/arrivals", "ARRIVALS_MAX", "the oldest is removed"),
+        ],
+    ),
+    (
         "Event rules",
         &[
             ("event rules of a service, or global ones", "domain/rule", "RULES_MAX", REFUSED),
@@ -135,7 +186,7 @@ const ROWS: &[(&str, &[Row])] = &[
             ("teams", "domain/incidents/decide/command/team", "TEAMS_MAX", REFUSED),
             (
                 "integrations of a service",
-                "domain/incidents/decide/command/service",
+                "domain/incidents/decide/command/integration",
                 "INTEGRATIONS_MAX",
                 REFUSED,
             ),

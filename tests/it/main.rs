@@ -25,6 +25,7 @@ mod retention;
 #[allow(dead_code, reason = "each test uses a part of what the rig can do")]
 mod rig;
 mod seeds;
+mod senders;
 #[allow(dead_code, unreachable_pub, reason = "the benchmark uses more of it")]
 mod simulation;
 mod stage;

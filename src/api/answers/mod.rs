@@ -5,12 +5,14 @@
 //! - `choose`: how an answer becomes a command.
 //! - `standing`: how an incident stands, in the words for whoever answers.
 //! - `callbacks`: requests of providers, and providers that are polled.
+//! - `mail`: replies to mails.
 //! - `ringing`: messages that ring until somebody answers.
 //! - `page`: the page behind the link in a message; `page_content`: what it shows.
 
 pub(super) mod answerer;
 pub(super) mod callbacks;
 mod choose;
+mod mail;
 pub(super) mod page;
 mod page_content;
 mod ringing;

@@ -82,9 +82,6 @@ impl Referable for ServiceId {
     type Object = Service;
 }
 
-/// Maximum number of configuration objects that an account can ever have.
-const OBJECTS: u64 = 36u64.pow(6);
-
 /// The built-in priorities: name, what it means, colour.
 const PRIORITIES: [(&str, &str, &str); 5] = [
     ("P1", "everything stops until this is fixed", "a8171c"),
@@ -172,12 +169,6 @@ impl<'a> View<'a> {
         }
     }
 
-    /// The id of a built-in object. Objects are numbered from 0 upwards, and built-in ones from the end downwards, so
-    /// they could only meet after 2,176,782,330 objects.
-    fn built_in(&self, n: u64) -> ObjectId {
-        self.id_key.object_id(OBJECTS - 1 - n)
-    }
-
     fn teams_of(&self, id: impl Into<ObjectId>) -> Vec<Reference> {
         let teams = self.state.teams.referrers(id);
         teams.map(|team| self.reference(team.id)).collect()
@@ -185,7 +176,7 @@ impl<'a> View<'a> {
 
     pub(crate) fn account(&self) -> Reference {
         Reference {
-            id: self.built_in(0).to_string(),
+            id: self.id_key.built_in(0).to_string(),
             kind: "account_reference".to_owned(),
             summary: Some("the account".to_owned()),
             ..Reference::default()
@@ -193,11 +184,11 @@ impl<'a> View<'a> {
     }
 
     pub(crate) fn license_id(&self) -> ObjectId {
-        self.built_in(1)
+        self.id_key.built_in(1)
     }
 
     pub(crate) fn vendor_id(&self, n: u64) -> ObjectId {
-        self.built_in(100 + n)
+        self.id_key.built_in(100 + n)
     }
 
     /// Most important first.
@@ -206,12 +197,12 @@ impl<'a> View<'a> {
     }
 
     pub(crate) fn priority(&self, id: PriorityId) -> Option<Priority> {
-        let (n, priority) = (0u64..).zip(PRIORITIES).find(|(n, _)| self.built_in(10 + n) == id.0)?;
+        let (n, priority) = (0u64..).zip(PRIORITIES).find(|(n, _)| self.id_key.priority(*n) == id)?;
         Some(self.priority_at(n, priority))
     }
 
     fn priority_at(&self, n: u64, (name, description, color): (&str, &str, &str)) -> Priority {
-        let id = self.built_in(10 + n);
+        let id = self.id_key.priority(n).0;
         Priority {
             head: Reference { html_url: None, ..self.head_in(Kind::Priority.names(), id, name) },
             name: name.to_owned(),

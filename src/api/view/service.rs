@@ -97,6 +97,8 @@ impl View<'_> {
                 ..self.nested_reference("vendor", "vendors", id, None)
             }),
             integration_key: integration.routing_key.to_string(),
+            settings: (*integration.settings).clone(),
+            signed: integration.secret.is_some(),
         }
     }
 }

@@ -116,6 +116,7 @@ fn kind(what: &LogEntryKind) -> &'static str {
         | LogEntryKind::NoteDeleted { .. }
         | LogEntryKind::Linked { .. }
         | LogEntryKind::LinkRemoved { .. }
+        | LogEntryKind::PrecededByChange { .. }
         | LogEntryKind::StatusUpdated { .. }
         | LogEntryKind::SubscribersChanged { .. }
         | LogEntryKind::RespondersRequested { .. }

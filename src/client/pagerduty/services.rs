@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::translate::Translator;
 use super::{DAYS, id, items, text};
+use crate::integration::IntegrationKind;
 use crate::kind::EVENTS_V2;
 use crate::wire::configuration::{
     DurationValue, Grouping, Integration, Service, SupportHours, Weekly, Window,
@@ -141,6 +142,21 @@ fn integrations(it: &mut Translator, what: &str, service: &Value) -> Vec<Integra
     for integration in items(&service["integrations"]) {
         let name =
             integration["name"].as_str().or(integration["summary"].as_str()).unwrap_or("Events").to_owned();
+        if integration["integration_email"].is_string() {
+            match mail_integration(&name, integration) {
+                Ok(integration) => {
+                    it.skip(
+                        what,
+                        &format!(
+                            "the delivery of mail to `{name}`: its senders must reach this installation"
+                        ),
+                    );
+                    found.push(integration);
+                }
+                Err(error) => it.skip(what, &format!("the integration `{name}`: {error}")),
+            }
+            continue;
+        }
         let Some(key) = integration["integration_key"].as_str().filter(|key| key.len() == 32) else {
             it.skip(what, &format!("the integration `{name}`, which has no key of 32 characters"));
             continue;
@@ -151,6 +167,7 @@ fn integrations(it: &mut Translator, what: &str, service: &Value) -> Vec<Integra
             name,
             kind: (!kind.is_empty() && kind != EVENTS_V2).then(|| kind.to_owned()),
             key: Some(key.to_owned()),
+            ..Integration::default()
         });
     }
     found
@@ -182,4 +199,11 @@ pub(super) fn window(it: &mut Translator, window: &Value) -> Option<Window> {
     });
     let once = |name: &str| window[name].as_str().filter(|_| weekly.is_none()).map(str::to_owned);
     Some(Window { start: once("start_time"), end: once("end_time"), description, services, when, weekly })
+}
+
+fn mail_integration(name: &str, given: &Value) -> serde_json::Result<Integration> {
+    let fields = given.as_object().into_iter().flatten().filter(|(name, _)| name.contains("email"));
+    let settings = serde_json::from_value(fields.map(|(name, value)| (name, value.clone())).collect())?;
+    let kind = Some(IntegrationKind::Email.type_name().to_owned());
+    Ok(Integration { name: name.to_owned(), kind, settings: Some(settings), ..Integration::default() })
 }

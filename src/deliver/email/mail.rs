@@ -3,9 +3,11 @@
 use std::time::{Duration, SystemTime};
 
 use askama::Template as _;
+use lettre::Address;
 use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, HeaderValue};
 use lettre::message::{Body, Mailbox, MessageBuilder, MultiPart, SinglePart};
 
+use super::ReplyAddress;
 use super::header;
 use super::mail_content::MailContent;
 use super::session::EncodedMail;
@@ -31,7 +33,12 @@ pub(super) enum Error {
     Html(#[from] askama::Error),
 }
 
-pub(super) fn encode_message(message: &Message, from: &Mailbox) -> Result<EncodedMail, Error> {
+pub(super) fn encode_message(
+    message: &Message,
+    from: &Mailbox,
+    replies: Option<&ReplyAddress>,
+) -> Result<EncodedMail, Error> {
+    let reply_to = replies.and_then(|it| it.with_token(message.token.as_ref()?));
     // Older releases stored addresses that need normalising.
     let address = address::email(&message.address).map_err(|refused| Error::Address(refused.why))?;
     let address = address.parse().map_err(|_| Error::Address("it cannot be written".to_owned()))?;
@@ -46,13 +53,13 @@ pub(super) fn encode_message(message: &Message, from: &Mailbox) -> Result<Encode
             format!("{}\n\n{}\n", content.headline, content.plain(TEST_BYTES_MAX))
         };
         let plain = PlainMail { id: &id, to: &to, subject: &content.headline, text: &text, at: message.at };
-        return encode_plain(&plain, from);
+        return encode_plain(&plain, from, reply_to);
     };
-    let content = MailContent::of(message);
+    let content = MailContent::of(message).with_reply_hint(reply_to.is_some());
     let domain = from.email.domain();
     let thread = format!("<pd-incident-{}@{domain}>", first.id);
     let subject = subject(message, SUBJECT_CHARS_MAX);
-    let mail = envelope(message.at, from, to, &subject, message_id(message, domain))
+    let mail = envelope(message.at, from, reply_to, to, &subject, message_id(message, domain))
         .in_reply_to(thread.clone())
         .references(thread)
         // Quoted-printable never holds `=_`, so that no text can look like the boundary.
@@ -78,20 +85,34 @@ pub struct PlainMail<'a> {
     pub at: Timestamp,
 }
 
-pub(super) fn encode_plain(plain: &PlainMail<'_>, from: &Mailbox) -> Result<EncodedMail, Error> {
+pub(super) fn encode_plain(
+    plain: &PlainMail<'_>,
+    from: &Mailbox,
+    reply_to: Option<Address>,
+) -> Result<EncodedMail, Error> {
     let to = address::mailbox(plain.to).map_err(|refused| Error::Address(refused.why))?;
     let subject = ellipsis(&one_line(plain.subject), SUBJECT_CHARS_MAX);
     let id = format!("<pd-{}@{}>", plain.id, from.email.domain());
-    let mail = envelope(plain.at, from, to, &subject, id)
+    let mail = envelope(plain.at, from, reply_to, to, &subject, id)
         .singlepart(part(ContentType::TEXT_PLAIN, plain.text.to_owned()))?;
     Ok(EncodedMail { envelope: mail.envelope().clone(), bytes: mail.formatted() })
 }
 
 /// The headers that all mails have.
-fn envelope(at: Timestamp, from: &Mailbox, to: Mailbox, subject: &str, id: String) -> MessageBuilder {
+fn envelope(
+    at: Timestamp,
+    from: &Mailbox,
+    reply_to: Option<Address>,
+    to: Mailbox,
+    subject: &str,
+    id: String,
+) -> MessageBuilder {
     let since_epoch = Duration::from_millis(u64::try_from(at.as_millis()).unwrap_or_default());
     let automatic = HeaderName::new_from_ascii_str("Auto-Submitted");
-    lettre::Message::builder()
+    let builder = lettre::Message::builder();
+    reply_to
+        .into_iter()
+        .fold(builder, |builder, address| builder.reply_to(address.into()))
         .date(SystemTime::UNIX_EPOCH + since_epoch)
         .from(from.clone())
         .to(to)
@@ -127,7 +148,9 @@ mod tests {
     }
 
     fn raw(message: &Message) -> String {
-        String::from_utf8(encode_message(message, &sender()).unwrap().bytes).unwrap().replace("\r\n", "\n")
+        String::from_utf8(encode_message(message, &sender(), None).unwrap().bytes)
+            .unwrap()
+            .replace("\r\n", "\n")
     }
 
     fn header(message: &Message, name: &str) -> String {
@@ -243,7 +266,7 @@ mod tests {
     fn what_cannot_be_addressed_is_refused_without_naming_it() {
         let mut message = fixture::message();
         message.address = "not an address".to_owned();
-        let refused = encode_message(&message, &sender()).err().unwrap().to_string();
+        let refused = encode_message(&message, &sender(), None).err().unwrap().to_string();
         assert_eq!(refused, "the contact method's address is not an e-mail address: it has no @");
     }
 }

@@ -32,6 +32,8 @@ pub(super) struct MailContent {
     others: Vec<Link>,
     /// For incidents that are not listed; may be empty.
     more: String,
+    /// May be empty.
+    reply_hint: &'static str,
 }
 
 struct Section {
@@ -76,7 +78,12 @@ impl MailContent {
         let left_out = all - sections.len() - others.len();
         let more = if left_out > 0 { more(left_out) } else { String::new() };
         let custom = custom.iter().flat_map(|text| text.lines()).map(str::to_owned).collect();
-        Self { duplicate, custom, sections, others, more }
+        Self { duplicate, custom, sections, others, more, reply_hint: "" }
+    }
+
+    pub(super) fn with_reply_hint(self, can_reply: bool) -> Self {
+        let hint = "You can reply to this mail with ack, resolve, escalate, snooze 2h, or a note.";
+        Self { reply_hint: if can_reply { hint } else { "" }, ..self }
     }
 
     /// The text part.
@@ -87,7 +94,7 @@ impl MailContent {
         let sections = self.sections.iter().map(Section::text);
         let others = self.others.iter().map(|it| format!("{}\n{}", it.text, it.url));
         let parts = self.duplicate.map(str::to_owned).into_iter().chain(sections).chain(others);
-        let parts = parts.chain([self.more.clone()]);
+        let parts = parts.chain([self.more.clone(), self.reply_hint.to_owned()]);
         parts.filter(|part| !part.is_empty()).map(|part| part + "\n\n").collect()
     }
 }

@@ -8,6 +8,7 @@ mod mail_content;
 mod refusal;
 mod relay;
 mod relay_problems;
+mod reply_address;
 mod session;
 mod settings;
 mod tls;
@@ -26,6 +27,7 @@ use self::refusal::RefusalCause;
 pub use self::relay::{Login, Password, Relay};
 pub use self::relay_problems::RelayProblem;
 use self::relay_problems::RelayProblems;
+pub use self::reply_address::ReplyAddress;
 use self::session::{EncodedMail, Limits, QUIT_MAX, RelayRefusal, RelayResult, Session};
 pub use self::settings::Settings;
 use super::text;
@@ -44,6 +46,7 @@ pub struct EmailConfig {
     pub relays: Vec<Relay>,
     /// The sender of all mails.
     pub from: Mailbox,
+    pub reply_to: Option<ReplyAddress>,
     /// The name for `EHLO`. Default: this machine's full name or, if it has none, its address.
     pub helo: Option<String>,
     /// Timeout of one attempt, all relays together.
@@ -74,6 +77,7 @@ pub struct Email {
     from: Mailbox,
     timeout: Duration,
     clock: SharedClock,
+    reply_to: Option<ReplyAddress>,
 }
 
 /// The status of a relay.
@@ -99,7 +103,14 @@ impl Email {
         let session = |relay| Session::new(relay, Arc::clone(&hello), &roots);
         let sessions: Vec<_> = config.relays.into_iter().map(session).collect();
         let problems = RelayProblems::new(sessions.len());
-        Ok(Self { sessions, relay_problems: problems, from: config.from, timeout: config.timeout, clock })
+        Ok(Self {
+            sessions,
+            relay_problems: problems,
+            from: config.from,
+            reply_to: config.reply_to,
+            timeout: config.timeout,
+            clock,
+        })
     }
 
     /// Fails if a file that the settings name cannot be used.
@@ -108,7 +119,7 @@ impl Email {
     }
 
     pub async fn send_plain(&self, plain: &PlainMail<'_>) -> Outcome {
-        match mail::encode_plain(plain, &self.from) {
+        match mail::encode_plain(plain, &self.from, None) {
             Ok(letter) => self.submit(&letter).await,
             Err(error) => Outcome::Permanent { reason: text::reason(&error.to_string(), plain.to) },
         }
@@ -200,7 +211,7 @@ impl Transport for Email {
     }
 
     async fn send(&self, message: &Message) -> Outcome {
-        match mail::encode_message(message, &self.from) {
+        match mail::encode_message(message, &self.from, self.reply_to.as_ref()) {
             Ok(letter) => self.submit(&letter).await,
             Err(error) => Outcome::Permanent { reason: text::reason(&error.to_string(), &message.address) },
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use lettre::message::Mailbox;
 
+use super::ReplyAddress;
 use super::{EmailConfig, Login, Password, Relay};
 use crate::config::{self, Section, helo, mailbox, non_empty, path, timeout};
 use crate::encoding;
@@ -15,6 +16,8 @@ pub struct Settings {
     pub relays: Vec<config::Relay>,
     /// The sender of all mails.
     pub from: Mailbox,
+    /// `None`: pages cannot be answered by mail.
+    pub reply_to: Option<ReplyAddress>,
     /// The user name, and the file with the password.
     pub login: Option<(String, PathBuf)>,
     /// This machine's name in SMTP; `None`: it is detected.
@@ -28,6 +31,7 @@ impl Settings {
     pub(in crate::deliver) fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         let relays = section.texts("relays", str::parse);
         let from = section.text("from", mailbox);
+        let reply_to = section.text("reply_to", str::parse);
         let username = section.text("username", non_empty);
         let password = section.text("password_file", path);
         let helo = section.text("helo", helo);
@@ -42,7 +46,7 @@ impl Settings {
             section.report_key("relays", "`relays` is empty", hint);
         }
         section.require_both("username", "password_file");
-        Some(Self { relays: relays?, from: from?, login: username.zip(password), helo, timeout })
+        Some(Self { relays: relays?, from: from?, reply_to, login: username.zip(password), helo, timeout })
     }
 
     /// With the password. Fails if its file cannot be read.
@@ -57,6 +61,7 @@ impl Settings {
         Ok(EmailConfig {
             relays: self.relays.iter().map(relay).collect(),
             from: self.from.clone(),
+            reply_to: self.reply_to.clone(),
             helo: self.helo.clone(),
             timeout: self.timeout,
             ca_pem: None,

@@ -2,6 +2,7 @@
 
 mod callbacks;
 mod errors;
+pub mod incoming;
 mod keys;
 mod polling;
 mod settings;

@@ -70,6 +70,22 @@ impl Fields {
         fields
     }
 
+    /// For the templates of a webhook: `group` is its whole body.
+    pub fn of_webhook(body: &serde_json::Value) -> Self {
+        let mut fields = Self::default();
+        fields.put("group", serde::Deserialize::deserialize(body).ok());
+        fields
+    }
+
+    /// The same with one of its alerts as `event`, and a limit of work of its own.
+    #[must_use]
+    pub fn with_event(&self, event: &serde_json::Value) -> Self {
+        let bytes = event.to_string().len() as u64;
+        let mut fields = Self { named: self.named.clone(), bytes, ..Self::default() };
+        fields.put("event", serde::Deserialize::deserialize(event).ok());
+        fields
+    }
+
     /// From the part of an event that the state keeps.
     pub fn of_excerpt(digest: &EventExcerpt) -> Self {
         let mut fields = Self::default();

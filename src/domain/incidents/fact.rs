@@ -9,7 +9,9 @@ use uuid::Uuid;
 use super::state::StoredObject;
 use crate::domain::action::{ActionKind, OverrideChange};
 use crate::domain::audit::Change;
+use crate::domain::change_event::ChangeEvent;
 use crate::domain::command::CommandResult;
+use crate::domain::directions::RequestResult;
 use crate::domain::event::{DedupKey, EventAddress, EventExcerpt};
 use crate::domain::heartbeat::{Heartbeat, LastPing};
 use crate::domain::id::{
@@ -195,6 +197,27 @@ pub enum Fact {
     EventTaken {
         /// The sender's id of the event, the same for all attempts.
         sent_as: Uuid,
+        at: Timestamp,
+    },
+
+    /// A sender reported a change. Needs format 5, like the next three.
+    ChangeRecorded(Arc<ChangeEvent>),
+    /// An incident opened soon after a change of its service.
+    ChangeRelated {
+        number: IncidentNumber,
+        integration: IntegrationId,
+        summary: Arc<str>,
+        href: Option<Arc<str>>,
+        made_at: Timestamp,
+        at: Timestamp,
+    },
+    /// A request was decided whose sender may ask for the result.
+    RequestDecided(Arc<RequestResult>),
+    /// The event at this address replaces the one that opened an alert.
+    AlertEdited {
+        number: IncidentNumber,
+        alert: u32,
+        address: EventAddress,
         at: Timestamp,
     },
 

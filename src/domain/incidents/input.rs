@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use crate::domain::change_event::IncomingChange;
 use crate::domain::command::Command;
 use crate::domain::event::{Event, EventAddress};
 use crate::domain::heartbeat::Ping;
@@ -17,6 +18,7 @@ use crate::domain::time::Timestamp;
 pub enum Input {
     Event(Event),
     Ping(Ping),
+    Change(Box<IncomingChange>),
     Command(Box<Command>),
     /// A fact of the notify stage.
     Notify(notify::Fact),

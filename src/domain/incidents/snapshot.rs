@@ -12,7 +12,9 @@ use super::fact::RememberedClose;
 use super::state::{Account, CommandRecord, Door, Quarantined, State, StoredObject};
 use crate::domain::action::LastAction;
 use crate::domain::audit::Change;
+use crate::domain::change_event::ChangeEvent;
 use crate::domain::command::CommandResult;
+use crate::domain::directions::RequestResult;
 use crate::domain::heartbeat::Heartbeat;
 use crate::domain::id::{EscalationRuleId, ScheduleId};
 use crate::domain::incident::Incident;
@@ -96,6 +98,10 @@ pub enum Record {
     ShiftWatch(ScheduleId, Arc<ShiftWatch>),
     /// A change of the configuration; oldest first.
     Audited(Arc<Change>),
+    /// From format 5 on.
+    ChangeEvent(Arc<ChangeEvent>),
+    /// From format 5 on.
+    RequestResult(Arc<RequestResult>),
 }
 
 /// Totals since the installation was set up.
@@ -186,6 +192,8 @@ fn remaining_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ 
         .chain(objects)
         .chain(state.shift_watches.iter().map(|(id, watch)| Record::ShiftWatch(*id, Arc::clone(watch))))
         .chain(audit)
+        .chain(state.change_events.values().flatten().cloned().map(Record::ChangeEvent))
+        .chain(state.request_results.values().cloned().map(Record::RequestResult))
 }
 
 /// Rebuilds the state with all its indices.
@@ -218,7 +226,7 @@ fn insert_record(state: &mut State, record: Record) {
         }
         Record::Service(service) => {
             for integration in &service.integrations {
-                state.routing_keys.insert(integration.routing_key, (service.id, integration.id));
+                evolve::index_integration(state, service.id, integration);
             }
             state.services.insert(service);
         }
@@ -274,6 +282,8 @@ fn insert_record(state: &mut State, record: Record) {
             object.get().insert_into(state);
         }
         Record::ShiftWatch(id, watch) => evolve::set_shift_watch(state, id, Some(watch)),
+        Record::ChangeEvent(change) => evolve::record_change_event(state, change),
+        Record::RequestResult(result) => evolve::record_request(state, result),
         Record::Audited(change) => {
             state.audit_total = change.number;
             state.audit.push_back(change);

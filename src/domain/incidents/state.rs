@@ -10,20 +10,22 @@ use super::fact::RememberedClose;
 use super::table::{AnyObject, AnyTable, ObjectRules, Table};
 use crate::domain::action::LastAction;
 use crate::domain::audit::Change;
+use crate::domain::change_event::ChangeEvent;
 use crate::domain::command::CommandResult;
+use crate::domain::directions::RequestResult;
 use crate::domain::event::{DedupKey, EventAddress};
 use crate::domain::heartbeat::Heartbeat;
 use crate::domain::id::{
     EscalationRuleId, HeartbeatId, IdKey, IncidentNumber, IntegrationId, MaintenanceWindowId, ObjectId,
     ScheduleId, ServiceId, UserId,
 };
-use crate::domain::incident::Incident;
+use crate::domain::incident::{Alert, AlertPosition, Incident};
 use crate::domain::maintenance::MaintenanceWindow;
 use crate::domain::policy::EscalationPolicy;
 use crate::domain::rule::{Rule, RuleCount, RuleRef, RuleScope};
 use crate::domain::schedule::absence::Absences;
 use crate::domain::schedule::{Calendar, Feed, ResolvedSchedule, Schedule};
-use crate::domain::service::{RoutingKey, Service};
+use crate::domain::service::{Integration, RoutingKey, Service};
 use crate::domain::shift_notice::ShiftWatch;
 use crate::domain::subscriber::Subscriber;
 use crate::domain::team::Team;
@@ -57,6 +59,14 @@ pub struct State {
     pub absences: Absences,
     pub tokens: Table<Token>,
     pub routing_keys: OrdMap<RoutingKey, (ServiceId, IntegrationId)>,
+    /// The integrations that take mail, by address in lower case.
+    pub mail_addresses: OrdMap<String, RoutingKey>,
+    /// Opsgenie's integrations, which share their dedup keys.
+    pub sharing_keys: OrdSet<IntegrationId>,
+    /// The latest changes of each service, oldest first.
+    pub change_events: OrdMap<ServiceId, Vector<Arc<ChangeEvent>>>,
+    /// Results of the latest requests with directions. Their ids sort by time.
+    pub request_results: OrdMap<Uuid, Arc<RequestResult>>,
     /// Open incidents, and resolved ones that are not yet archived.
     pub incidents: OrdMap<IncidentNumber, Arc<Incident>>,
     /// The open incident of each open alert.
@@ -253,6 +263,39 @@ impl State {
             | Kind::Token
             | Kind::Priority => Box::new(std::iter::empty()),
         }
+    }
+
+    pub fn integration(&self, id: IntegrationId) -> Option<(&Arc<Service>, &Integration)> {
+        self.services.referrers(id.0).find_map(|service| Some((service, service.integration(id)?)))
+    }
+
+    pub fn integration_with_key(&self, key: RoutingKey) -> Option<(&Arc<Service>, &Integration)> {
+        let (service, id) = self.routing_keys.get(&key)?;
+        let service = self.services.get(service)?;
+        Some((service, service.integration(*id)?))
+    }
+
+    pub fn alert(&self, at: AlertPosition) -> Option<(&Arc<Incident>, &Alert)> {
+        let incident = self.incidents.get(&at.number)?;
+        Some((incident, incident.alerts.get(at.index as usize)?))
+    }
+
+    /// Where an alert is after all merges, if its integration is one of those that share their keys.
+    pub fn shared_alert(&self, at: AlertPosition) -> Option<AlertPosition> {
+        let moves = std::iter::successors(Some(at), |at| self.alert(*at)?.1.moved);
+        let at = moves.take(self.incidents.len()).last()?;
+        self.sharing_keys.contains(&self.alert(at)?.1.integration).then_some(at)
+    }
+
+    /// The open alert with this key: of the integration itself, or of one with which it shares its keys.
+    pub fn open_alert(&self, of: IntegrationId, key: &DedupKey) -> Option<AlertPosition> {
+        let others = self.sharing_keys.contains(&of).then_some(&self.sharing_keys).into_iter().flatten();
+        std::iter::once(&of).chain(others).find_map(|integration| {
+            let number = *self.open_alerts.get(&(*integration, key.clone()))?;
+            let is_it = |it: &Alert| it.is_open() && it.integration == *integration && it.dedup_key == *key;
+            let index = self.incidents.get(&number)?.alerts.iter().position(is_it)?;
+            Some(AlertPosition { number, index: u32::try_from(index).ok()? })
+        })
     }
 
     /// The objects that get messages.

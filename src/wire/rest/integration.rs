@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::{Reference, ReferenceInput, headed};
+use crate::integration::settings::Settings;
 
 /// Its key is the `routing_key` of events.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -17,6 +18,11 @@ pub struct Integration {
     #[serde(default)]
     pub vendor: Option<Reference>,
     pub integration_key: String,
+    #[serde(flatten)]
+    pub settings: Settings,
+    /// An addition of `pd`: whether it has a secret, and takes only signed requests.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub signed: bool,
 }
 
 named! { Integration: "integration", "integrations"; }
@@ -30,6 +36,54 @@ pub struct IntegrationUpdate {
     pub name: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vendor: Option<ReferenceInput>,
+    /// Those that are left out stay.
+    #[serde(flatten)]
+    pub settings: Settings,
+    /// An addition of `pd`. An empty text removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<String>,
+    /// An addition of `pd`, for a new integration: the key that its sender has already.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
 }
 
 named! { IntegrationUpdate: "integration", "integrations"; }
+
+/// What to enter in the sender.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Instructions {
+    pub text: String,
+}
+
+/// Something that a sender sent, and what became of it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Arrival {
+    /// A number that grows by one.
+    pub id: String,
+    pub at: String,
+    /// The endpoint, such as `email`.
+    pub via: String,
+    pub service: Option<String>,
+    pub integration: Option<String>,
+    /// `accepted`, `ignored`, `deferred` or `refused`.
+    pub status: String,
+    pub summary: String,
+    pub result: String,
+}
+
+/// A mail that another mail server has accepted.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct IncomingMail {
+    /// Of the envelope, if it is known.
+    pub from: Option<String>,
+    #[serde(default)]
+    pub to: Vec<String>,
+    /// Base64.
+    pub message: String,
+}
+
+named! {
+    Instructions: "instructions", "instructions";
+    Arrival: "arrival", "arrivals";
+    IncomingMail: "mail", "mails";
+}

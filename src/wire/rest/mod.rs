@@ -8,6 +8,7 @@
 pub mod alert;
 pub mod analysis;
 pub mod audit;
+pub mod change_event;
 pub mod compat;
 pub mod contact_card;
 pub mod contact_method;

@@ -226,6 +226,7 @@ impl Fixture {
             subscriptions: streams,
             archive: archive.clone(),
             events: events.clone(),
+            senders: Arc::new(NoSenders),
             event_routes: Router::new().route("/v2/enqueue", post(echo_key)),
             commands: stage.clone(),
             keyring: keyring.clone(),
@@ -313,6 +314,7 @@ impl Fixture {
             class: None,
         };
         self.stage.decide(Input::Event(Event {
+            directions: None,
             address,
             accepted_at,
             sent_as: None,
@@ -449,5 +451,25 @@ fn bootstrap(keyring: &Keyring, ids: &dyn Ids) -> Bootstrap {
         console,
         routing_key: routing_key(),
         token_sha256: TOKEN_SHA256.into(),
+    }
+}
+
+/// The tests of the real program cover senders.
+struct NoSenders;
+
+#[async_trait::async_trait]
+impl pd::api::deps::Senders for NoSenders {
+    fn arrivals(&self, _: u64) -> Vec<pd::wire::rest::integration::Arrival> {
+        Vec::new()
+    }
+
+    async fn accept_mail(
+        &self,
+        _: &[u8],
+        _: Option<String>,
+        _: &[String],
+        _: &dyn pd::inbound::mail::Replies,
+    ) -> Result<(), pd::ingest::RejectReason> {
+        Ok(())
     }
 }

@@ -22,6 +22,7 @@ pub(super) fn config(urls: &[String], timeout: Duration) -> EmailConfig {
         from: "On call <pd@example.com>".parse().unwrap(),
         helo: None,
         timeout,
+        reply_to: None,
         ca_pem: None,
     }
 }

@@ -31,6 +31,8 @@ pub(crate) enum Reply {
     SlowBody(Duration),
     /// 200 with a body of this many bytes.
     LargeBody(usize),
+    /// 200 with this body.
+    Text(&'static str),
 }
 
 /// A complete request, whatever the response was.
@@ -164,6 +166,10 @@ async fn serve(stream: TcpStream, record: &Shared<Record>, connection: usize) ->
                 write_head(out, 429, &format!("retry-after: {seconds}\r\n"), 0).await?
             }
             Reply::Redirect(status, to) => write_head(out, status, &format!("location: {to}\r\n"), 0).await?,
+            Reply::Text(text) => {
+                write_head(out, 200, "", text.len()).await?;
+                out.write_all(text.as_bytes()).await?;
+            }
             Reply::Reset => return out.set_zero_linger(),
             Reply::Hang => std::future::pending().await,
             Reply::SlowBody(pause) => {

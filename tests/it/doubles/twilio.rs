@@ -187,7 +187,7 @@ pub(crate) fn press(call: &Sent, twiml: &str, digit: &str) -> String {
 }
 
 /// A signed request of Twilio.
-fn post(url: &str, form: &[(&str, &str)], token: &str) -> (u16, String) {
+pub(crate) fn post(url: &str, form: &[(&str, &str)], token: &str) -> (u16, String) {
     let mut sorted = form.to_vec();
     sorted.sort_unstable();
     let signed = sorted.iter().fold(url.to_owned(), |text, (name, value)| text + name + value);

@@ -221,6 +221,7 @@ impl Fixture {
                 routing_key: None,
                 sent_as: None,
                 ping: None,
+                ..Head::default()
             };
             door::encode(&head, body.as_bytes(), &mut batch);
             self.bodies.insert(EventAddress { door: self.door, seq, index }, body);

@@ -57,10 +57,21 @@ impl Connection {
         token: &str,
         body: Option<&[u8]>,
     ) -> io::Result<Response> {
-        let mut request = format!("{method} {path} HTTP/1.1\r\nhost: pd\r\naccept: application/json\r\n");
-        if !token.is_empty() {
-            request += &format!("authorization: Token token={token}\r\n");
-        }
+        let header =
+            if token.is_empty() { String::new() } else { format!("authorization: Token token={token}\r\n") };
+        self.request_with(method, path, &header, body)
+    }
+
+    /// The same with these lines in its head, each with its line end.
+    pub(crate) fn request_with(
+        &mut self,
+        method: &str,
+        path: &str,
+        headers: &str,
+        body: Option<&[u8]>,
+    ) -> io::Result<Response> {
+        let mut request =
+            format!("{method} {path} HTTP/1.1\r\nhost: pd\r\naccept: application/json\r\n{headers}");
         if let Some(body) = body {
             request += &format!("content-type: application/json\r\ncontent-length: {}\r\n", body.len());
         }

@@ -9,6 +9,7 @@ mod power_tests;
 mod process;
 pub(crate) mod rng;
 pub(crate) mod screen;
+pub(crate) mod smtp;
 mod tests;
 
 use std::net::IpAddr;
@@ -318,6 +319,14 @@ impl Rig {
             self.get("/status").json()["status"]["format"] == pd::domain::format::NEWEST
         });
         self.rest("POST", "/configuration", Some(&serde_json::json!({ "configuration": configuration })));
+    }
+
+    /// Adds an integration to the first service, with these arguments of `pd integration add`; returns its key.
+    pub(crate) fn add_integration(&self, arguments: &[&str]) -> String {
+        self.apply(&serde_json::json!({}));
+        self.ok(&[&["integration", "add", "default", "--jq", ".integration_key"], arguments].concat())
+            .trim()
+            .to_owned()
     }
 
     /// Writes a secret of the server into a file, and returns its path.

@@ -198,6 +198,7 @@ impl InstallationBuilder {
             kind: "events_api_v2_inbound_integration".into(),
             routing_key: self.next_key(),
             vendor: None,
+            setup: Default::default(),
         };
         self.create(Operation::CreateIntegration { service, integration: Box::new(integration) });
     }

@@ -74,8 +74,7 @@ async fn trigger(world: &Fixture, door: Uuid, routing_key: RoutingKey, keys: &[S
     for key in keys {
         let body = crate::rig::event(routing_key.as_str(), "trigger", key).to_string();
         let (id, at) = (world.ids.uuid(world.clock.now()), world.clock.now());
-        let head =
-            Head { id, at, len: body.len(), dedup_key: None, routing_key: None, sent_as: None, ping: None };
+        let head = Head { id, at, len: body.len(), ..Head::default() };
         door::encode(&head, body.as_bytes(), &mut batch);
     }
     world.append_entry(&JournalName::door_events(door), door::FORMAT, batch.into()).await;

@@ -4,13 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::directions::{self, Applied};
 use super::draft::Draft;
 use super::rules::{self, PagingDecision, RuleStep, RulesResult};
 use super::{acknowledgement, escalation, group, hold, reopen, urgency};
+use crate::domain::directions::Responders;
 use crate::domain::event::{DedupKey, Event, EventAction, EventExcerpt, ellipsis};
 use crate::domain::id::{IncidentNumber, IntegrationId};
 use crate::domain::incident::{
-    Agent, Alert, EscalateReason, Hold, HoldReason, Incident, ReleaseReason, ResolveReason,
+    Agent, Alert, AlertPosition, EscalateReason, Hold, HoldReason, Incident, ReleaseReason, ResolveReason,
 };
 use crate::domain::incidents::fact::{self, Cause, Fact, IncidentOpened, RememberedClose};
 use crate::domain::service::Service;
@@ -30,30 +32,75 @@ pub(super) fn decide(draft: &mut Draft, event: &Event, trace: Option<&mut Vec<Ru
     if is_retry(draft, event) {
         return;
     }
-    let mut judged = rules::evaluate(draft, &service, integration, event, trace);
-    if let Some(rule) = judged.dropped_by.take() {
-        return rules::count_dropped(draft, rule, event);
+    let applied = route(draft, &service, integration, event, trace);
+    if let Some(given) = &event.directions {
+        directions::finish(draft, integration, given, applied);
     }
-    let service = judged.service.clone();
-    let mut key = (integration, judged.dedup_key.clone());
-    let mut alert = find_open_alert(draft, &key);
-    if alert.is_none() && event.action != EventAction::Trigger && key.1 != event.dedup_key {
-        // The rule did not rewrite the trigger's key, so the alert has the sender's key.
-        key.1 = event.dedup_key.clone();
-        alert = find_open_alert(draft, &key);
-        judged.dedup_key = if alert.is_some() { key.1.clone() } else { judged.dedup_key };
+}
+
+/// Evaluates the rules, finds the event's alert, and applies the event.
+fn route(
+    draft: &mut Draft,
+    service: &Arc<Service>,
+    integration: IntegrationId,
+    event: &Event,
+    trace: Option<&mut Vec<RuleStep>>,
+) -> Applied {
+    const NOT_OPEN: &str = "Alert does not exist, or is not open";
+    let given = event.directions.as_deref();
+    let update = given.and_then(|it| it.update.as_ref());
+    let mut judged = rules::evaluate(draft, service, integration, event, trace);
+    if let Some(rule) = judged.dropped_by.take().filter(|_| update.is_none()) {
+        rules::count_dropped(draft, rule, event);
+        return Err("An event rule dropped it".into());
+    }
+    judged.priority = judged.priority.or(given.and_then(|it| it.priority));
+    let alert = match given.and_then(|it| it.alert) {
+        Some(named) => {
+            let is_open =
+                |at: &AlertPosition| draft.state.alert(*at).is_some_and(|(_, alert)| alert.is_open());
+            Some(draft.state.shared_alert(named).filter(is_open).ok_or(NOT_OPEN)?)
+        }
+        None => draft.state.open_alert(integration, &judged.dedup_key).or_else(|| {
+            // The rule may not have rewritten the trigger's key; then the alert has the sender's key.
+            (event.action != EventAction::Trigger)
+                .then(|| draft.state.open_alert(integration, &event.dedup_key))?
+        }),
+    };
+    if let Some(update) = update {
+        let alert = alert.ok_or(NOT_OPEN)?;
+        let done = super::command::update_alert(
+            draft,
+            Agent::Integration(integration),
+            alert,
+            update,
+            event.address,
+        );
+        return done.map(|_| alert).map_err(|rejection| rejection.to_string().into());
     }
     // A disabled service opens nothing, but events still apply to what is open there.
-    if service.disabled && alert.is_none() {
-        return;
+    if judged.service.disabled && alert.is_none() {
+        return Err("The service is disabled".into());
     }
-    match (event.action, alert) {
+    apply(draft, integration, event, alert, &mut judged);
+    alert.or_else(|| draft.state.open_alert(integration, &judged.dedup_key)).ok_or_else(|| NOT_OPEN.into())
+}
+
+fn apply(
+    draft: &mut Draft,
+    integration: IntegrationId,
+    event: &Event,
+    alert: Option<AlertPosition>,
+    judged: &mut RulesResult,
+) {
+    let service = judged.service.clone();
+    match (event.action, alert.map(|it| (it.number, it.index))) {
         (EventAction::Trigger, Some((number, alert))) => {
             draft.count_repeat(number, alert, event.accepted_at, event.address);
-            apply_severity(draft, number, alert, integration, &judged);
-            release_suppressed(draft, number, &judged);
+            apply_severity(draft, number, alert, integration, judged);
+            release_suppressed(draft, number, judged);
         }
-        (EventAction::Trigger, None) => trigger(draft, &service, integration, event, &mut judged),
+        (EventAction::Trigger, None) => trigger(draft, &service, integration, event, judged),
         (EventAction::Acknowledge, Some((number, alert))) => {
             draft.flush_repeats(number);
             if is_stale_acknowledge(draft, number, alert, event) {
@@ -75,7 +122,7 @@ pub(super) fn decide(draft: &mut Draft, event: &Event, trace: Option<&mut Vec<Ru
         (action @ (EventAction::Acknowledge | EventAction::Resolve), None) => {
             draft.emit(Fact::CloseRemembered(RememberedClose {
                 integration,
-                dedup_key: key.1,
+                dedup_key: event.dedup_key.clone(),
                 resolves: action == EventAction::Resolve,
                 accepted_at: event.accepted_at,
                 address: event.address,
@@ -108,11 +155,6 @@ fn is_retry(draft: &mut Draft, event: &Event) -> bool {
 fn quarantine(draft: &mut Draft, event: &Event, reason: String) {
     let at = draft.now;
     draft.emit(Fact::InputQuarantined { address: event.address, command: false, reason: reason.into(), at });
-}
-
-fn find_open_alert(draft: &Draft, key: &(IntegrationId, DedupKey)) -> Option<(IncidentNumber, u32)> {
-    let number = *draft.state.open_alerts.get(key)?;
-    Some((number, alert_index(draft.incident(number)?, key)?))
 }
 
 /// Raises the urgency if a repeat is more severe than the alert was.
@@ -148,13 +190,6 @@ fn release_suppressed(draft: &mut Draft, number: IncidentNumber, judged: &RulesR
     }
 }
 
-fn alert_index(incident: &Incident, (integration, key): &(IntegrationId, DedupKey)) -> Option<u32> {
-    let is_it = |alert: &crate::domain::incident::Alert| {
-        alert.is_open() && alert.integration == *integration && alert.dedup_key == *key
-    };
-    incident.alerts.iter().position(is_it).and_then(|index| u32::try_from(index).ok())
-}
-
 fn trigger(
     draft: &mut Draft,
     service: &Arc<Service>,
@@ -173,7 +208,10 @@ fn trigger(
         Some(_) | None => Vec::new(),
     };
     if closed.is_none()
-        && let Some(number) = group::find_incident(draft, service, &keys, event.accepted_at)
+        && let Some(number) = group::find_incident(draft, service, &keys, event.accepted_at).or_else(|| {
+            directions::incident_to_join(draft, service.id, event)
+                .filter(|_| judged.paging != PagingDecision::Suppress)
+        })
         && !needs_own_incident(draft, number, service, event, judged)
     {
         return join_incident(draft, number, service, integration, event, digest, judged);
@@ -196,6 +234,8 @@ fn trigger(
         address: event.address,
     };
     let mut opened = new_incident(draft, service, urgency, cause);
+    let named = directions::responders(draft, event);
+    opened.policy = named.policies.first().copied().unwrap_or(opened.policy);
     if judged.paging == PagingDecision::Suppress {
         opened.auto_resolve_at.get_or_insert(draft.now.plus(hold::SUPPRESSED_FOR));
     }
@@ -215,6 +255,9 @@ fn trigger(
         }
         // Nobody is assigned yet; if the acknowledgement times out, the first level is entered.
         Some(CloseKind::Acknowledge) => acknowledgement::acknowledge(draft, number, agent),
+        None if named != Responders::default() && own_hold(draft, service, event, judged).is_none() => {
+            directions::page(draft, AlertPosition { number, index: 0 }, agent, named, event);
+        }
         None => page_or_hold(draft, number, service, event, judged, EscalateReason::Opened),
     }
 }

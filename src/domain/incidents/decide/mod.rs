@@ -1,8 +1,10 @@
 //! Decides what follows from a batch of inputs and from due timers.
 
 mod acknowledgement;
+mod change_event;
 mod command;
 mod contact_method;
+mod directions;
 mod door;
 mod draft;
 mod escalation;
@@ -91,6 +93,7 @@ pub fn decide(state: &State, batch: &[Input], now: Timestamp) -> Decision {
         match input {
             Input::Event(event) => event::decide(&mut draft, event, None),
             Input::Ping(ping) => heartbeat::ping(&mut draft, ping),
+            Input::Change(change) => change_event::record(&mut draft, change),
             Input::Command(command) => command::decide(&mut draft, command),
             Input::Notify(fact) => notify::decide(&mut draft, fact),
             Input::DoorRegistered { door, process, at } => door::register(&mut draft, *door, *process, *at),
@@ -102,6 +105,7 @@ pub fn decide(state: &State, batch: &[Input], now: Timestamp) -> Decision {
     }
     draft.flush();
     timers::decide(&mut draft);
+    change_event::relate(&mut draft, state);
     page::decide(&mut draft);
     information::decide(&mut draft, state);
     shifts::decide(&mut draft, state);

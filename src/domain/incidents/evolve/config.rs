@@ -11,6 +11,7 @@ use crate::domain::policy::EscalationPolicy;
 use crate::domain::schedule::{Calendar, Schedule, Span};
 use crate::domain::service::Integration;
 use crate::domain::shift_notice::ShiftWatch;
+use crate::integration::IntegrationKind;
 
 /// Inserts or replaces an object.
 pub(super) fn insert<T: Object>(state: &mut State, object: T) {
@@ -42,32 +43,51 @@ pub(super) fn remove_from_teams(state: &mut State, deleted: ObjectId) {
 pub(super) fn remove_service(state: &mut State, id: ServiceId) {
     let Some(service) = state.services.remove(&id) else { return };
     for integration in &service.integrations {
-        state.routing_keys.remove(&integration.routing_key);
+        unindex_integration(state, integration);
     }
+    state.change_events.remove(&id);
     monitoring::remove_service(state, id);
 }
 
 pub(super) fn set_integration(state: &mut State, id: ServiceId, integration: &Integration) {
     let set = state.services.change(&id, |service| {
-        let old_key = service.integration(integration.id).map(|old| old.routing_key);
-        (upsert(&mut service.integrations, integration, |it| it.id), old_key)
+        let old = service.integration(integration.id).cloned();
+        (upsert(&mut service.integrations, integration, |it| it.id), old)
     });
-    let Some((created, old_key)) = set else { return };
+    let Some((created, old)) = set else { return };
     state.objects_total += created;
-    if let Some(key) = old_key {
-        state.routing_keys.remove(&key);
+    if let Some(old) = old {
+        unindex_integration(state, &old);
     }
-    state.routing_keys.insert(integration.routing_key, (id, integration.id));
+    index_integration(state, id, integration);
 }
 
 pub(super) fn remove_integration(state: &mut State, service: ServiceId, id: IntegrationId) {
-    let key = state.services.change(&service, |service| {
-        let key = service.integration(id).map(|integration| integration.routing_key);
-        service.integrations.retain(|integration| integration.id != id);
-        key
-    });
-    if let Some(key) = key.flatten() {
-        state.routing_keys.remove(&key);
+    let old = state
+        .services
+        .change(&service, |service| service.integrations.extract_if(.., |it| it.id == id).next());
+    if let Some(old) = old.flatten() {
+        unindex_integration(state, &old);
+    }
+}
+
+pub(in crate::domain::incidents) fn index_integration(
+    state: &mut State,
+    service: ServiceId,
+    it: &Integration,
+) {
+    state.routing_keys.insert(it.routing_key, (service, it.id));
+    state.mail_addresses.extend(it.mail_address().map(|address| (address, it.routing_key)));
+    if it.sender() == IntegrationKind::Opsgenie {
+        state.sharing_keys.insert(it.id);
+    }
+}
+
+fn unindex_integration(state: &mut State, it: &Integration) {
+    state.routing_keys.remove(&it.routing_key);
+    state.sharing_keys.remove(&it.id);
+    if let Some(address) = it.mail_address() {
+        state.mail_addresses.remove(&address);
     }
 }
 

@@ -7,7 +7,9 @@ use imbl::Vector;
 use uuid::Uuid;
 
 use crate::domain::audit::{CHANGES_MAX, Change, RETENTION};
+use crate::domain::change_event::{CHANGE_EVENTS_MAX, ChangeEvent};
 use crate::domain::command::CommandResult;
+use crate::domain::directions::RequestResult;
 use crate::domain::incidents::fact::RememberedClose;
 use crate::domain::incidents::state::{CommandRecord, Quarantined, State};
 use crate::domain::time::Timestamp;
@@ -27,6 +29,9 @@ pub const QUARANTINE_MAX: usize = 1_000;
 pub const SEEN_EVENTS_KEPT_FOR: Duration = Duration::from_secs(26 * 60 * 60);
 /// Maximum number of such ids.
 pub const SEEN_EVENTS_MAX: usize = 100_000;
+
+/// Number of requests whose results are kept. Senders ask for them at once.
+const REQUEST_RESULTS_MAX: usize = 20_000;
 
 /// Removes and returns the oldest entries: those before `since`, and those above `max`.
 fn expire<T: Clone>(list: &mut Vector<T>, max: usize, since: Timestamp, at: fn(&T) -> Timestamp) -> Vec<T> {
@@ -97,5 +102,20 @@ fn expire_closes(state: &mut State) {
         let oldest = oldest.clone();
         state.recent_close_order.remove(&oldest);
         state.recent_closes.remove(&(oldest.1, oldest.2));
+    }
+}
+
+pub(in crate::domain::incidents) fn record_change_event(state: &mut State, change: Arc<ChangeEvent>) {
+    let all = state.change_events.entry(change.service).or_default();
+    all.insert(all.iter().take_while(|it| it.at <= change.at).count(), change);
+    expire(all, CHANGE_EVENTS_MAX, Timestamp::MIN, |it| it.at);
+}
+
+pub(in crate::domain::incidents) fn record_request(state: &mut State, result: Arc<RequestResult>) {
+    state.request_results.insert(result.id, result);
+    if state.request_results.len() > REQUEST_RESULTS_MAX
+        && let Some(oldest) = state.request_results.get_min().map(|(id, _)| *id)
+    {
+        state.request_results.remove(&oldest);
     }
 }

@@ -26,12 +26,13 @@ use incident::{assign, end_acknowledgement, record_actor, set_status};
 use index_keys::change;
 use timeline::{replace, write, write_own};
 
-pub(super) use config::{set_calendar, set_shift_watch};
+pub(super) use config::{index_integration, set_calendar, set_shift_watch};
 pub(super) use index_keys::insert_incident;
 pub use intake::{
     CLOSES_KEPT_FOR, CLOSES_MAX, COMMAND_RESULTS_KEPT_FOR, COMMAND_RESULTS_MAX, QUARANTINE_MAX,
     SEEN_EVENTS_KEPT_FOR, SEEN_EVENTS_MAX,
 };
+pub(super) use intake::{record_change_event, record_request};
 pub use monitoring::PAST_WINDOWS_KEPT;
 pub(super) use monitoring::{insert_heartbeat, insert_window};
 pub use timeline::TIMELINE_MAX;
@@ -63,6 +64,8 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         }
         Fact::CloseRemembered(ref close) => intake::remember_close(state, close),
         Fact::EventTaken { sent_as, at } => intake::remember_event(state, sent_as, at),
+        Fact::ChangeRecorded(ref new) => record_change_event(state, Arc::clone(new)),
+        Fact::RequestDecided(ref result) => record_request(state, Arc::clone(result)),
         Fact::Audited(ref new) => intake::record_change(state, new),
 
         Fact::UserCreated(ref user) => {
@@ -204,6 +207,18 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         }),
         Fact::AlertResolved { number, alert, by, at, event } => {
             incident::resolve_alert(state, number, alert, by, at, event);
+        }
+        Fact::AlertEdited { number, alert, address, at } => change(state, number, at, |incident| {
+            let Some(alert) = incident.alerts.get_mut(alert as usize) else { return };
+            if alert.latest == alert.first {
+                alert.latest = address;
+            }
+            alert.first = address;
+        }),
+        Fact::ChangeRelated { number, integration, ref summary, ref href, made_at, at } => {
+            let what =
+                LogEntryKind::PrecededByChange { summary: summary.clone(), href: href.clone(), made_at };
+            change(state, number, at, |incident| write(incident, at, Agent::Integration(integration), what));
         }
         Fact::AlertsMoved { from, to, by, at } => merge::move_alerts(state, from, to, by, at),
         Fact::AlertsReturned { from, to, by, at } => merge::return_alerts(state, from, to, by, at),

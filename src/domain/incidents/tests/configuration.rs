@@ -158,14 +158,23 @@ fn services_and_integrations() {
     assert_rejected(&mut world, Operation::CreateService(Box::new(never)), "auto_resolve_timeout is 0 s");
     assert_done(&mut world, Operation::UpdateService { id: service, change: Box::new(named("Web")) });
     assert_eq!(world.state.services[&service].integrations.len(), 1, "an update keeps the integrations");
-    let new = |key| NewIntegration { name: "n".into(), kind: "k".into(), routing_key: key, vendor: None };
+    let new = |key| NewIntegration {
+        setup: Default::default(),
+        name: "n".into(),
+        kind: "k".into(),
+        routing_key: key,
+        vendor: None,
+    };
     let twin = Operation::CreateIntegration { service, integration: Box::new(new(key())) };
     assert_rejected(&mut world, twin, "integration_key is in use already");
     let other = RoutingKey::from_random([9; 16]);
     let id = IntegrationId(
         world.create(Operation::CreateIntegration { service, integration: Box::new(new(other)) }),
     );
-    assert_done(&mut world, Operation::UpdateIntegration { service, id, name: Some("m".into()) });
+    assert_done(
+        &mut world,
+        Operation::UpdateIntegration { setup: Default::default(), service, id, name: Some("m".into()) },
+    );
     assert_eq!(world.state.routing_keys[&other], (service, id));
     assert_done(&mut world, Operation::DeleteIntegration { service, id });
     assert!(!world.state.routing_keys.contains_key(&other));

@@ -128,8 +128,13 @@ impl World {
             ..ServiceChange::default()
         };
         world.service = ServiceId(world.create(Operation::CreateService(Box::new(change))));
-        let integration =
-            NewIntegration { name: "events".into(), kind: "kind".into(), routing_key: key(), vendor: None };
+        let integration = NewIntegration {
+            setup: Default::default(),
+            name: "events".into(),
+            kind: "kind".into(),
+            routing_key: key(),
+            vendor: None,
+        };
         let service = world.service;
         world.services.push(("web".to_owned(), service));
         world.create(Operation::CreateIntegration { service, integration: Box::new(integration) });
@@ -200,6 +205,7 @@ impl World {
             class: None,
         };
         Input::Event(Event {
+            directions: None,
             address: EventAddress { door: Uuid::from_u128(door), seq: self.seq, index: 0 },
             accepted_at: self.now.minus(late),
             sent_as: None,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{check, policy, service, token, user};
+use super::{check, integration, policy, service, token, user};
 use crate::domain::command::{
     Bootstrap, CommandOutput, EscalationRuleFields, NewIntegration, NewToken, PolicyChange, Rejection,
     ServiceChange,
@@ -47,7 +47,7 @@ pub(super) fn bootstrap(draft: &mut Draft, founding: &Bootstrap) -> Result<Comma
         ..ServiceChange::default()
     };
     let service = ServiceId(service::create(draft, &first)?);
-    service::create_integration(draft, service, &first_integration(founding))?;
+    integration::create(draft, service, &first_integration(founding))?;
     token::issue(draft, &first_token(founding, user))?;
     Ok(CommandOutput::Object(user.0))
 }
@@ -74,6 +74,7 @@ fn first_integration(founding: &Bootstrap) -> NewIntegration {
         kind: EVENTS_V2.into(),
         routing_key: founding.routing_key,
         vendor: None,
+        setup: Default::default(),
     }
 }
 

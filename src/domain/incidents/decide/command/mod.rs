@@ -1,6 +1,7 @@
 //! Executes commands: each once, and its result is kept.
 
 mod administrators;
+mod alert_update;
 mod answer;
 mod audit;
 mod bootstrap;
@@ -11,6 +12,7 @@ mod contact_method;
 mod feed;
 mod heartbeat;
 mod incident;
+mod integration;
 mod maintenance;
 mod merge;
 mod notes;
@@ -33,6 +35,7 @@ mod user;
 use std::sync::Arc;
 
 pub use administrators::keeps_administrator;
+pub(super) use alert_update::update_alert;
 pub(super) use configure::dry_run;
 pub(super) use maintenance::process_due_windows;
 pub(super) use notes::accepts_notes;
@@ -189,12 +192,12 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::UpdateService { id, change } => service::update(draft, *id, change),
         Operation::DeleteService { id } => service::delete(draft, by, *id),
         Operation::CreateIntegration { service, integration } => {
-            service::create_integration(draft, *service, integration)
+            integration::create(draft, *service, integration)
         }
-        Operation::UpdateIntegration { service, id, name } => {
-            service::update_integration(draft, *service, *id, name.as_ref())
+        Operation::UpdateIntegration { service, id, name, setup } => {
+            integration::update(draft, *service, *id, name.as_ref(), setup)
         }
-        Operation::DeleteIntegration { service, id } => service::delete_integration(draft, *service, *id),
+        Operation::DeleteIntegration { service, id } => integration::delete(draft, *service, *id),
         Operation::CreatePolicy(change) => policy::create(draft, change).map(CommandOutput::Object),
         Operation::UpdatePolicy { id, change } => policy::update(draft, *id, change),
         Operation::DeletePolicy { id } => policy::delete(draft, *id),

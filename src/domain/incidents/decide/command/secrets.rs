@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use super::check;
 use crate::domain::command::{CommandOutput, Rejection, ResealedKey};
+use crate::domain::id::IntegrationId;
 use crate::domain::incidents::decide::draft::Draft;
 use crate::domain::incidents::fact::Fact;
+use crate::domain::service::{Integration, SigningSecret};
 use crate::domain::subscriber::Endpoint;
 use crate::domain::user::User;
 
@@ -31,6 +33,13 @@ pub(super) fn renew_user_keys(draft: &mut Draft, keys: &[ResealedKey]) -> Result
             .map(|it| it.with_endpoint(Endpoint { key: key.after.clone(), ..it.endpoint().clone() }));
         if let Some(subscriber) = renewed {
             draft.emit(Fact::ObjectSaved(subscriber));
+        }
+        if let Some((service, old)) = draft.state.integration(IntegrationId(key.user.0))
+            && let Some(secret) = old.secret.clone().filter(|it| it.key == key.before)
+        {
+            let secret = Some(SigningSecret { key: key.after.clone(), ..secret });
+            let integration = Box::new(Integration { secret, ..old.clone() });
+            draft.emit(Fact::IntegrationSet { service: service.id, integration });
         }
     }
     Ok(CommandOutput::Changed)

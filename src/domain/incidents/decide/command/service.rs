@@ -1,21 +1,19 @@
 //! Commands about services and their integrations.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use super::incident;
-use crate::domain::command::{CommandOutput, NewIntegration, Rejection, ServiceChange};
-use crate::domain::id::{IntegrationId, ObjectId, ServiceId};
+use crate::domain::command::{CommandOutput, Rejection, ServiceChange};
+use crate::domain::id::{ObjectId, ServiceId};
 use crate::domain::incident::Agent;
 use crate::domain::incidents::decide::draft::Draft;
 use crate::domain::incidents::fact::Fact;
 use crate::domain::policy::EscalationPolicy;
 use crate::domain::rule::{PAUSE_MAX, RuleScope};
-use crate::domain::service::{Grouping, Integration, Service, UrgencyRule};
+use crate::domain::service::{Grouping, Service, UrgencyRule};
 use crate::domain::user::Urgency;
 
-const INTEGRATIONS_MAX: usize = 100;
 const TIMEOUT_MIN: Duration = Duration::from_secs(1);
 /// Minimum time between reminders.
 const REMINDER_MIN: Duration = Duration::from_secs(60);
@@ -221,66 +219,5 @@ pub(super) fn delete(draft: &mut Draft, by: Agent, id: ServiceId) -> Result<Comm
     check_unused(draft, id)?;
     incident::resolve_all(draft, by, &service)?;
     draft.emit(Fact::ServiceDeleted { id });
-    Ok(CommandOutput::Changed)
-}
-
-pub(super) fn create_integration(
-    draft: &mut Draft,
-    service_id: ServiceId,
-    new: &NewIntegration,
-) -> Result<CommandOutput, Rejection> {
-    let service = check::find::<Service>(draft, service_id)?;
-    let mut errors = Errors::default();
-    errors.required_text("name", &new.name, LABEL_MAX);
-    errors.required_text("type", &new.kind, LABEL_MAX);
-    errors.unless(service.integrations.len() < INTEGRATIONS_MAX, || {
-        format!("a service has at most {INTEGRATIONS_MAX} integrations: remove one first")
-    });
-    errors.unless(!draft.state.routing_keys.contains_key(&new.routing_key), || {
-        "integration_key is in use already: generate another one".to_owned()
-    });
-    errors.into_invalid()?;
-    let object = check::next_object_id(draft)?;
-    let integration = integration(draft, IntegrationId(object), new);
-    draft.emit(Fact::IntegrationSet { service: service_id, integration: Box::new(integration) });
-    Ok(CommandOutput::Object(object))
-}
-
-fn integration(draft: &Draft, id: IntegrationId, new: &NewIntegration) -> Integration {
-    Integration {
-        id,
-        name: new.name.clone(),
-        kind: new.kind.clone(),
-        routing_key: new.routing_key,
-        vendor: new.vendor,
-        created_at: draft.now,
-    }
-}
-
-pub(super) fn update_integration(
-    draft: &mut Draft,
-    service_id: ServiceId,
-    id: IntegrationId,
-    name: Option<&Arc<str>>,
-) -> Result<CommandOutput, Rejection> {
-    let service = check::find::<Service>(draft, service_id)?;
-    let old = service.integration(id).ok_or_else(|| check::not_found("integration", id))?;
-    let Some(name) = name.filter(|name| **name != old.name) else { return Ok(CommandOutput::Changed) };
-    let mut errors = Errors::default();
-    errors.required_text("name", name, LABEL_MAX);
-    errors.into_invalid()?;
-    let integration = Box::new(Integration { name: name.clone(), ..old.clone() });
-    draft.emit(Fact::IntegrationSet { service: service_id, integration });
-    Ok(CommandOutput::Changed)
-}
-
-pub(super) fn delete_integration(
-    draft: &mut Draft,
-    service_id: ServiceId,
-    id: IntegrationId,
-) -> Result<CommandOutput, Rejection> {
-    let service = check::find::<Service>(draft, service_id)?;
-    service.integration(id).ok_or_else(|| check::not_found("integration", id))?;
-    draft.emit(Fact::IntegrationRemoved { service: service_id, id });
     Ok(CommandOutput::Changed)
 }

@@ -3,7 +3,7 @@
 //! incident, or a running window.
 
 use super::super::check::{self, Errors};
-use super::super::{heartbeat, maintenance, object, policy, schedule, service, team, user};
+use super::super::{heartbeat, integration, maintenance, object, policy, schedule, service, team, user};
 use crate::domain::command::{CommandOutput, Rejection};
 use crate::domain::desired::Deletion;
 use crate::domain::heartbeat::Heartbeat;
@@ -28,7 +28,7 @@ pub(super) fn delete(draft: &mut Draft, by: Agent, gone: Deletion) -> Result<(),
             .and_then(|()| schedule::delete(draft, id)),
         Deletion::Policy(id) => policy::delete(draft, id),
         Deletion::Service(id) => check_no_incident(draft, id).and_then(|()| service::delete(draft, by, id)),
-        Deletion::Integration(id, it) => service::delete_integration(draft, id, it),
+        Deletion::Integration(id, it) => integration::delete(draft, id, it),
         Deletion::Heartbeat(id) => {
             check_no_heartbeat_incident(draft, id).and_then(|()| heartbeat::delete(draft, by, id))
         }

@@ -1,6 +1,6 @@
 //! Applies a desired service with its integrations and event rules.
 
-use super::super::{check, rules as event_rules, service};
+use super::super::{check, integration, rules as event_rules, service};
 use super::{by_name, id_of};
 use crate::domain::command::{NewIntegration, Rejection, ServiceChange};
 use crate::domain::desired::{DesiredIntegration, DesiredRule, DesiredService};
@@ -61,7 +61,7 @@ fn apply_integration(
         None => None,
     };
     if let Some(known) = known {
-        service::update_integration(draft, id, known, Some(&wanted.name))?;
+        integration::update(draft, id, known, Some(&wanted.name), &wanted.setup)?;
         return Ok(known);
     }
     let made = IntegrationId(check::next_object_id(draft)?);
@@ -70,8 +70,9 @@ fn apply_integration(
         kind: wanted.kind.clone(),
         routing_key: wanted.routing_key,
         vendor: None,
+        setup: wanted.setup.clone(),
     };
-    service::create_integration(draft, id, &new)?;
+    integration::create(draft, id, &new)?;
     Ok(made)
 }
 

@@ -1,0 +1,62 @@
+//! Change events: deployments and the like. They page nobody, and are shown with the incidents that follow them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::id::{IntegrationId, ServiceId};
+use super::incidents::state::State;
+use super::service::RoutingKey;
+use super::time::Timestamp;
+use crate::fields::is_default;
+
+/// Number of change events that a service keeps.
+pub const CHANGE_EVENTS_MAX: usize = 100;
+/// An incident shows so many changes, of so long before it.
+const RELATED_MAX: usize = 3;
+const RELATED_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// What a sender says about a change, cut to a size that the state can keep.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct ChangeReport {
+    pub summary: Arc<str>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<Arc<str>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub made_at: Option<Timestamp>,
+    /// Texts with their URLs.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub links: Vec<(String, String)>,
+    /// JSON.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub details: Option<Arc<str>>,
+}
+
+/// A change event as the incidents stage gets it.
+#[derive(Clone, PartialEq, Debug)]
+pub struct IncomingChange {
+    /// The same for all attempts of a sender that names them.
+    pub id: Uuid,
+    pub routing_key: RoutingKey,
+    pub accepted_at: Timestamp,
+    pub report: ChangeReport,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ChangeEvent {
+    pub id: Uuid,
+    pub service: ServiceId,
+    pub integration: IntegrationId,
+    /// When it was made; never later than it was accepted.
+    pub at: Timestamp,
+    pub report: ChangeReport,
+}
+
+/// The changes that may have caused an incident of this service which opened at `at`; the latest first.
+pub fn related(state: &State, service: ServiceId, at: Timestamp) -> Vec<Arc<ChangeEvent>> {
+    let all = state.change_events.get(&service).into_iter().flatten().rev();
+    let recent = all.skip_while(|it| it.at > at).take_while(|it| at.since(it.at) <= RELATED_WITHIN);
+    recent.take(RELATED_MAX).cloned().collect()
+}

@@ -1,0 +1,71 @@
+//! What some senders can ask for and Events v2 cannot say. A door stores it beside the event, so that no sender of plain
+//! events can write it, and so that it keeps its order with them. From format 5 on.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::id::{IntegrationId, PolicyId, PriorityId, UserId};
+use super::incident::AlertPosition;
+use super::time::Timestamp;
+use crate::fields::is_default;
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Directions {
+    /// The result is kept under this id, with this name of what was requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<(Uuid, Arc<str>)>,
+    /// The alert that is meant, instead of the one with the event's dedup key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alert: Option<AlertPosition>,
+    /// Whether a new alert joins any incident of its service that is open and not held.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub joins_open: bool,
+    /// Of a new incident, unless a rule sets one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub priority: Option<PriorityId>,
+    /// Who is paged for a new incident, instead of the service's policy.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub responders: Responders,
+    /// Added to the incident, unless it has the same already.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub notes: Vec<Arc<str>>,
+    /// Replaces the event's action.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub update: Option<AlertUpdate>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Responders {
+    pub policies: Vec<PolicyId>,
+    pub users: Vec<UserId>,
+}
+
+/// A change of an open alert, or of its incident.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AlertUpdate {
+    /// Nothing but the notes.
+    Note,
+    Unacknowledge,
+    Snooze(Timestamp),
+    /// To the first policy, or else to the users.
+    Reassign(Responders),
+    RequestResponders(Responders),
+    Priority(PriorityId),
+    Title(Arc<str>),
+    /// This event describes the alert from now on.
+    Details,
+}
+
+/// What became of a request.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct RequestResult {
+    pub id: Uuid,
+    pub action: Arc<str>,
+    pub integration: IntegrationId,
+    pub at: Timestamp,
+    /// The alert, or why nothing was done.
+    pub alert: Result<AlertPosition, Arc<str>>,
+}

@@ -1,0 +1,40 @@
+//! Records change events, and names them in the timelines of the incidents that follow.
+
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
+
+use super::draft::Draft;
+use crate::domain::change_event::{ChangeEvent, IncomingChange, related};
+use crate::domain::id::IncidentNumber;
+use crate::domain::incidents::fact::Fact;
+use crate::domain::incidents::state::State;
+
+pub(super) fn record(draft: &mut Draft, change: &IncomingChange) {
+    let Some((service, integration)) = draft.state.routing_keys.get(&change.routing_key).copied() else {
+        return;
+    };
+    if draft.state.change_events.get(&service).is_some_and(|all| all.iter().any(|it| it.id == change.id)) {
+        return;
+    }
+    let at = change.report.made_at.map_or(change.accepted_at, |at| at.min(change.accepted_at));
+    let event = ChangeEvent { id: change.id, service, integration, at, report: change.report.clone() };
+    draft.emit(Fact::ChangeRecorded(Arc::new(event)));
+}
+
+/// For the incidents that were opened since `before`.
+pub(super) fn relate(draft: &mut Draft, before: &State) {
+    let new = draft.state.incidents.range((Excluded(IncidentNumber(before.incidents_total)), Unbounded));
+    let mut facts = Vec::new();
+    for (number, incident) in new {
+        let changes = related(&draft.state, incident.service, incident.created_at);
+        facts.extend(changes.iter().map(|it| Fact::ChangeRelated {
+            number: *number,
+            integration: it.integration,
+            summary: it.report.summary.clone(),
+            href: it.report.links.first().map(|(_, url)| url.as_str().into()),
+            made_at: it.at,
+            at: draft.now,
+        }));
+    }
+    facts.into_iter().for_each(|fact| draft.emit(fact));
+}

@@ -1,0 +1,123 @@
+//! Commands about integrations.
+
+use std::sync::Arc;
+
+use super::check::{self, Errors, LABEL_MAX};
+use crate::domain::command::{CommandOutput, NewIntegration, Rejection};
+use crate::domain::format;
+use crate::domain::id::{IntegrationId, ServiceId};
+use crate::domain::incidents::decide::draft::Draft;
+use crate::domain::incidents::fact::Fact;
+use crate::domain::service::{Integration, IntegrationSetup, Service};
+use crate::integration::IntegrationKind;
+use crate::integration::settings::Settings;
+
+const INTEGRATIONS_MAX: usize = 100;
+/// Maximum size of the settings of all integrations of a service, as JSON: one fact holds the whole service.
+const SETTINGS_BYTES_MAX: usize = 128 << 10;
+
+pub(super) fn create(
+    draft: &mut Draft,
+    service: ServiceId,
+    new: &NewIntegration,
+) -> Result<CommandOutput, Rejection> {
+    let service = check::find::<Service>(draft, service)?;
+    let mut errors = Errors::default();
+    errors.required_text("type", &new.kind, LABEL_MAX);
+    errors.unless(service.integrations.len() < INTEGRATIONS_MAX, || {
+        format!("a service has at most {INTEGRATIONS_MAX} integrations: remove one first")
+    });
+    errors.unless(!draft.state.routing_keys.contains_key(&new.routing_key), || {
+        "integration_key is in use already: generate another one".to_owned()
+    });
+    errors.into_invalid()?;
+    let object = check::next_object_id(draft)?;
+    let integration = Integration {
+        id: IntegrationId(object),
+        name: new.name.clone(),
+        kind: new.kind.clone(),
+        routing_key: new.routing_key,
+        vendor: new.vendor,
+        created_at: draft.now,
+        settings: Arc::default(),
+        secret: None,
+    };
+    save(draft, &service, integration, &new.setup)?;
+    Ok(CommandOutput::Object(object))
+}
+
+pub(super) fn update(
+    draft: &mut Draft,
+    service: ServiceId,
+    id: IntegrationId,
+    name: Option<&Arc<str>>,
+    setup: &IntegrationSetup,
+) -> Result<CommandOutput, Rejection> {
+    let service = check::find::<Service>(draft, service)?;
+    let old = service.integration(id).ok_or_else(|| check::not_found("integration", id))?;
+    save(draft, &service, Integration { name: name.unwrap_or(&old.name).clone(), ..old.clone() }, setup)?;
+    Ok(CommandOutput::Changed)
+}
+
+pub(super) fn delete(
+    draft: &mut Draft,
+    service_id: ServiceId,
+    id: IntegrationId,
+) -> Result<CommandOutput, Rejection> {
+    let service = check::find::<Service>(draft, service_id)?;
+    service.integration(id).ok_or_else(|| check::not_found("integration", id))?;
+    draft.emit(Fact::IntegrationRemoved { service: service_id, id });
+    Ok(CommandOutput::Changed)
+}
+
+fn save(
+    draft: &mut Draft,
+    service: &Service,
+    mut new: Integration,
+    setup: &IntegrationSetup,
+) -> Result<(), Rejection> {
+    if *setup != IntegrationSetup::default() {
+        check::format(draft, format::SENDERS)?;
+    }
+    new.settings = setup.settings.clone().unwrap_or(new.settings);
+    match (&setup.secret, &new.secret) {
+        (None, _) => {}
+        // Sealing the same secret again gives another text.
+        (Some(Some(given)), Some(old)) if given.text.fingerprint == old.text.fingerprint => {}
+        (Some(given), _) => new.secret.clone_from(given),
+    }
+    if service.integration(new.id) != Some(&new) {
+        validate(draft, service, &new)?;
+        draft.emit(Fact::IntegrationSet { service: service.id, integration: Box::new(new) });
+    }
+    Ok(())
+}
+
+fn validate(draft: &Draft, service: &Service, new: &Integration) -> Result<(), Rejection> {
+    let (mut errors, kind) = (Errors::default(), new.sender());
+    errors.required_text("name", &new.name, LABEL_MAX);
+    let for_mail = Settings { templates: None, ..(*new.settings).clone() };
+    for (is_fine, what, kinds) in [
+        (for_mail.is_empty() || kind == IntegrationKind::Email, "settings for mail", "email"),
+        (new.settings.templates.is_none() || kind == IntegrationKind::Webhook, "templates", "webhook"),
+        (new.secret.is_none() || kind.can_sign(), "secrets", "grafana, sentry or github"),
+    ] {
+        errors.unless(is_fine, || {
+            format!("{what} are for integrations of the kind {kinds}, not {}", kind.name())
+        });
+    }
+    if let Some(address) = new.mail_address() {
+        let owner = draft.state.mail_addresses.get(&address);
+        errors.unless(owner.is_none_or(|key| *key == new.routing_key), || {
+            format!("integration_email: another integration has `{address}`: choose another address")
+        });
+    }
+    let all = service.integrations.iter().filter(|it| it.id != new.id).chain([new]);
+    let bytes: usize = all.filter_map(|it| serde_json::to_vec(&it.settings).ok()).map(|it| it.len()).sum();
+    errors.unless(bytes <= SETTINGS_BYTES_MAX, || {
+        format!(
+            "the settings of a service's integrations may have {SETTINGS_BYTES_MAX} bytes: remove some rules"
+        )
+    });
+    errors.into_invalid()
+}

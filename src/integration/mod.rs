@@ -1,0 +1,91 @@
+//! The kinds of integrations and their settings, which are the same in the state, in the API and in files.
+
+pub mod settings;
+
+use std::str::FromStr;
+
+use strum::{IntoStaticStr, VariantArray};
+
+use crate::kind::EVENTS_V2;
+
+/// What sends to an integration.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, VariantArray, IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
+pub enum IntegrationKind {
+    Events,
+    EventsV1,
+    Nagios,
+    Email,
+    Alertmanager,
+    Grafana,
+    Cloudwatch,
+    Datadog,
+    Zabbix,
+    UptimeKuma,
+    Sentry,
+    Github,
+    Webhook,
+    Opsgenie,
+    Call,
+}
+
+impl IntegrationKind {
+    /// On the command line.
+    pub fn name(self) -> &'static str {
+        self.into()
+    }
+
+    /// Its `type` in the API and in stored data: PagerDuty's, where it has one.
+    pub fn type_name(self) -> &'static str {
+        match self {
+            Self::Events => EVENTS_V2,
+            Self::EventsV1 => "generic_events_api_inbound_integration",
+            Self::Nagios => "nagios_inbound_integration",
+            Self::Email => "generic_email_inbound_integration",
+            Self::Alertmanager => "alertmanager_inbound_integration",
+            Self::Grafana => "grafana_inbound_integration",
+            Self::Cloudwatch => "aws_cloudwatch_inbound_integration",
+            Self::Datadog => "datadog_inbound_integration",
+            Self::Zabbix => "zabbix_inbound_integration",
+            Self::UptimeKuma => "uptime_kuma_inbound_integration",
+            Self::Sentry => "sentry_inbound_integration",
+            Self::Github => "github_inbound_integration",
+            Self::Webhook => "webhook_inbound_integration",
+            Self::Opsgenie => "opsgenie_inbound_integration",
+            Self::Call => "call_inbound_integration",
+        }
+    }
+
+    /// PagerDuty's other types take events.
+    pub fn of_type(name: &str) -> Self {
+        Self::VARIANTS.iter().copied().find(|kind| kind.type_name() == name).unwrap_or(Self::Events)
+    }
+
+    /// Whether its sender can sign requests with a shared secret.
+    pub fn can_sign(self) -> bool {
+        matches!(self, Self::Grafana | Self::Sentry | Self::Github)
+    }
+}
+
+impl FromStr for IntegrationKind {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let fold = |text: &str| text.to_lowercase().replace(['-', '_', ' '], "");
+        let given = fold(text);
+        let meant = match given.as_str() {
+            "eventsv2" | "pagerduty" => "events",
+            "icinga" => "nagios",
+            "mail" | "smtp" => "email",
+            "prometheus" => "alertmanager",
+            "sns" | "aws" => "cloudwatch",
+            "generic" => "webhook",
+            "phone" | "twilio" => "call",
+            other => other,
+        };
+        Self::VARIANTS.iter().copied().find(|kind| fold(kind.name()) == meant).ok_or_else(|| {
+            let names: Vec<_> = Self::VARIANTS.iter().map(|kind| kind.name()).collect();
+            format!("expected one of {}", names.join(", "))
+        })
+    }
+}

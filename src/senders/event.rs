@@ -1,0 +1,153 @@
+//! An event that a translation creates, and its form as Events v2.
+
+use serde_json::value::to_raw_value;
+use serde_json::{Map, Value};
+
+use crate::domain::event::{EventAction, SUMMARY_CHARS_MAX, Severity, ellipsis};
+use crate::domain::time::Timestamp;
+use crate::door::lenient;
+use crate::encoding::truncate_middle;
+use crate::wire::event::{Enqueue, Image, Link, Payload, Text};
+
+/// Maximum size of the events of one request, which must fit into one entry.
+const REQUEST_BYTES_MAX: usize = 900 << 10;
+/// What a door stores beside each event, at most.
+const HEAD_BYTES: usize = 250;
+
+/// An empty text stands for a missing one.
+#[derive(Clone, PartialEq, Debug)]
+pub struct NewEvent {
+    pub action: EventAction,
+    pub key: String,
+    pub summary: String,
+    pub source: String,
+    /// Without one it is an error, which pages.
+    pub severity: Option<Severity>,
+    pub component: String,
+    pub group: String,
+    pub class: String,
+    pub timestamp: String,
+    pub details: Map<String, Value>,
+    /// Texts with their URLs.
+    pub links: Vec<(String, String)>,
+    pub images: Vec<(String, String)>,
+    /// The sending program.
+    pub client: &'static str,
+}
+
+impl NewEvent {
+    pub fn new(client: &'static str, action: EventAction, key: String) -> Self {
+        let [summary, source, component, group, class, timestamp] = Default::default();
+        let (details, links, images) = Default::default();
+        Self {
+            action,
+            key,
+            summary,
+            source,
+            severity: None,
+            component,
+            group,
+            class,
+            timestamp,
+            details,
+            links,
+            images,
+            client,
+        }
+    }
+
+    /// A trigger, or a resolve once the problem is over.
+    pub(super) fn of_state(client: &'static str, is_over: bool, key: String) -> Self {
+        Self::new(client, if is_over { EventAction::Resolve } else { EventAction::Trigger }, key)
+    }
+
+    /// As Events v2, without a routing key. A resolve has its payload, too: rules may compute its dedup key from it.
+    pub fn encode(&self) -> Vec<u8> {
+        fn given(text: &str) -> Option<Text<'_>> {
+            (!text.trim().is_empty()).then(|| text.into())
+        }
+        let details = to_raw_value(&self.details).ok().filter(|_| !self.details.is_empty());
+        let links = self.links.iter().map(|(text, url)| Link { href: given(url), text: given(text) });
+        let images =
+            self.images.iter().map(|(text, url)| Image { src: given(url), alt: given(text), href: None });
+        let key = lenient::dedup_key(&self.key);
+        let event = Enqueue {
+            event_action: given(self.action.as_str()),
+            dedup_key: given(&key.0),
+            payload: Some(Payload {
+                summary: given(&self.summary)
+                    .or_else(|| Some(Text(format!("An alert from {}", self.client).into()))),
+                source: given(&self.source).or_else(|| given(self.client)),
+                severity: given(self.severity.unwrap_or(Severity::Error).as_str()),
+                timestamp: given(&self.timestamp).filter(|it| Timestamp::parse(it.as_str()).is_some()),
+                component: given(&self.component),
+                group: given(&self.group),
+                class: given(&self.class),
+                custom_details: details.as_deref(),
+            }),
+            client: given(self.client),
+            links: (!self.links.is_empty()).then(|| links.collect()),
+            images: (!self.images.is_empty()).then(|| images.collect()),
+            ..Enqueue::default()
+        };
+        serde_json::to_vec(&event).expect("fields have names, and memory does not fail")
+    }
+
+    /// With texts that take about `bytes`.
+    fn shortened(&self, bytes: usize) -> Self {
+        let cut = |text: &str| ellipsis(text, (bytes / 16).clamp(80, SUMMARY_CHARS_MAX)).to_string();
+        let details = serde_json::to_string(&self.details).unwrap_or_default();
+        // A character may take six bytes in JSON.
+        let details =
+            (bytes >= 2 << 10).then(|| ("shortened".to_owned(), truncate_middle(&details, bytes / 8).into()));
+        Self {
+            summary: cut(&self.summary),
+            source: cut(&self.source),
+            severity: self.severity,
+            component: cut(&self.component),
+            group: cut(&self.group),
+            class: cut(&self.class),
+            details: details.into_iter().collect(),
+            links: self
+                .links
+                .iter()
+                .take(1)
+                .filter(|(text, url)| text.len() + url.len() < bytes / 8)
+                .cloned()
+                .collect(),
+            ..Self::new(self.client, self.action, self.key.clone())
+        }
+    }
+}
+
+/// Encodes the events of one request, in order, so that they fit into one entry. If they are too large, they lose details.
+/// If they are too many even so, one last alert says how many are missing.
+pub fn encode_all(events: &[NewEvent]) -> Vec<Vec<u8>> {
+    let mut bodies: Vec<_> = events.iter().map(NewEvent::encode).collect();
+    // A door shortens a single event by itself, and better.
+    if bodies.len() <= 1 || bodies.iter().map(|it| it.len() + HEAD_BYTES).sum::<usize>() <= REQUEST_BYTES_MAX
+    {
+        return bodies;
+    }
+    let (share, mut used) = (REQUEST_BYTES_MAX / events.len(), 0);
+    for (n, event) in events.iter().enumerate() {
+        if bodies[n].len() + HEAD_BYTES > share {
+            bodies[n] = event.shortened(share).encode();
+        }
+        used += bodies[n].len() + HEAD_BYTES;
+        if used > REQUEST_BYTES_MAX {
+            bodies.truncate(n);
+            bodies.push(left_out(event.client, false, "too many alerts", (events.len() - n) as u64).encode());
+            break;
+        }
+    }
+    bodies
+}
+
+/// Stands for alerts of a group that are not known one by one.
+pub(super) fn left_out(client: &'static str, is_over: bool, group: &str, count: u64) -> NewEvent {
+    NewEvent {
+        summary: format!("{count} more alerts from {client} did not fit into one request: look there"),
+        ..NewEvent::of_state(client, is_over, format!("left out: {group}"))
+    }
+}

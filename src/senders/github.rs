@@ -1,0 +1,83 @@
+//! GitHub's webhooks: failed workflows and deployments are alerts; pushes, releases and deployments are changes.
+//!
+//! The body decides, not the header that names the event: only the body is signed.
+
+use serde_json::{Value, json};
+
+use super::json::{first_text, links, pick, text};
+use super::{NewEvent, Translation, pagerduty};
+use crate::domain::change_event::ChangeReport;
+
+const CLIENT: &str = "GitHub";
+
+pub(super) fn translate(body: &Value) -> Option<Translation> {
+    body["sender"].get("login").or(body.get("zen"))?;
+    let (repository, branch) =
+        (text(&body["repository"]["full_name"]), text(&body["repository"]["default_branch"]));
+    let changed = |what: String, url: &Value| Translation {
+        change: change(body, &what, url),
+        ..Translation::default()
+    };
+    Some(if body.get("deployment_status").is_some() {
+        deployment(body, repository)
+    } else if body.get("workflow_run").is_some() && body["action"] == "completed" {
+        workflow(&body["workflow_run"], repository, &branch)
+    } else if body["ref"] == format!("refs/heads/{branch}") && body["head_commit"].is_object() {
+        let message = text(&body["head_commit"]["message"]);
+        changed(
+            format!("pushed to {branch}: {}", message.lines().next().unwrap_or_default()),
+            &body["compare"],
+        )
+    } else if body["action"] == "published" && body["release"].is_object() {
+        changed(format!("released {}", text(&body["release"]["tag_name"])), &body["release"]["html_url"])
+    } else {
+        Translation::ignored("no finished workflow, deployment, release, or push to the default branch")
+    })
+}
+
+fn workflow(run: &Value, repository: String, branch: &str) -> Translation {
+    // Anybody can open a pull request from a branch of that name in a fork.
+    if run["head_branch"] != branch || text(&run["event"]).starts_with("pull_request") {
+        return Translation::ignored("the workflow did not run on the default branch");
+    }
+    let conclusion = text(&run["conclusion"]);
+    if !matches!(&*conclusion, "success" | "failure" | "timed_out" | "startup_failure") {
+        return Translation::ignored(format!("the workflow ended as `{conclusion}`"));
+    }
+    // The next run that succeeds resolves it.
+    let key = format!("{repository}/workflow/{}", text(&run["workflow_id"]));
+    Translation::of([NewEvent {
+        summary: format!("Workflow {} failed on {branch} of {repository}", text(&run["name"])),
+        source: repository,
+        details: pick(run, &["display_title", "conclusion", "head_sha", "run_number"]),
+        links: links([("Run", &run["html_url"])]),
+        ..NewEvent::of_state(CLIENT, conclusion == "success", key)
+    }])
+}
+
+fn deployment(body: &Value, repository: String) -> Translation {
+    let (status, deployment) = (&body["deployment_status"], &body["deployment"]);
+    let (state, to, version) =
+        (text(&status["state"]), text(&deployment["environment"]), text(&deployment["ref"]));
+    if !matches!(&*state, "success" | "failure" | "error") {
+        return Translation::ignored(format!("the deployment is `{state}`"));
+    }
+    let (is_done, log) = (state == "success", first_text([&status["log_url"], &status["target_url"]]).into());
+    let key = format!("{repository}/deployment/{to}");
+    let event = NewEvent {
+        summary: format!("Deployment of {repository} {version} to {to} failed"),
+        source: repository,
+        group: to.clone(),
+        details: pick(status, &["description"]),
+        links: links([("Log", &log)]),
+        ..NewEvent::of_state(CLIENT, is_done, key)
+    };
+    let change = change(body, &format!("deployed {version} to {to}"), &log).filter(|_| is_done);
+    Translation { change, ..Translation::of([event]) }
+}
+
+fn change(body: &Value, what: &str, url: &Value) -> Option<ChangeReport> {
+    let (who, source) = (text(&body["sender"]["login"]), &body["repository"]["full_name"]);
+    let payload = json!({"summary": format!("{who} {what}"), "source": source});
+    pagerduty::change(&json!({"payload": payload, "links": [{"href": url, "text": CLIENT}]}))
+}

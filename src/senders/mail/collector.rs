@@ -1,0 +1,61 @@
+//! Keeps the start of each part of a mail while it arrives, so that a large attachment costs no memory, and neither hides
+//! the text after it nor gets the mail refused.
+
+/// Maximum size of what is kept of a mail.
+const KEPT_BYTES_MAX: usize = 1 << 20;
+/// Of a part that is text; of another, only the head is needed.
+const TEXT_BYTES_MAX: usize = 256 << 10;
+const OTHER_BYTES_MAX: usize = 4 << 10;
+/// Nothing is kept after so many parts, which also limits how deep they are nested.
+const PARTS_MAX: usize = 200;
+
+#[derive(Debug, Default)]
+pub struct Collector {
+    kept: Vec<u8>,
+    /// Where the present line and the present part begin in `kept`.
+    line_at: usize,
+    part_at: usize,
+    is_binary: bool,
+    parts: usize,
+}
+
+impl Collector {
+    pub fn push(&mut self, mut bytes: &[u8]) {
+        while !bytes.is_empty() && self.parts <= PARTS_MAX {
+            let (piece, rest) = bytes.split_at(memchr::memchr(b'\n', bytes).map_or(bytes.len(), |at| at + 1));
+            let room = KEPT_BYTES_MAX.min(self.line_at + TEXT_BYTES_MAX).saturating_sub(self.kept.len());
+            self.kept.extend_from_slice(&piece[..piece.len().min(room)]);
+            if piece.ends_with(b"\n") {
+                self.end_line();
+            }
+            bytes = rest;
+        }
+    }
+
+    fn end_line(&mut self) {
+        let line = &self.kept[self.line_at..];
+        let after = |line: &[u8], start: &str| {
+            line.get(..start.len()).is_some_and(|it| it.eq_ignore_ascii_case(start.as_bytes()))
+        };
+        // A line that only looks like a boundary costs some room, and nothing else.
+        if line.starts_with(b"--") {
+            (self.part_at, self.is_binary) = (self.line_at, false);
+        } else if after(line, "content-type:") {
+            let kind = line["content-type:".len()..].trim_ascii_start();
+            self.parts += 1;
+            self.is_binary = self.part_at > 0
+                && ["application/", "image/", "audio/", "video/"].iter().any(|it| after(kind, it));
+        }
+        if self.line_at - self.part_at > if self.is_binary { OTHER_BYTES_MAX } else { TEXT_BYTES_MAX } {
+            self.kept.truncate(self.line_at);
+        } else if let Some(last) = self.kept.last_mut() {
+            // A line that was cut must still end.
+            *last = b'\n';
+        }
+        self.line_at = self.kept.len();
+    }
+
+    pub fn finish(self) -> Vec<u8> {
+        self.kept
+    }
+}

@@ -1,0 +1,187 @@
+//! Mails as devices and people write them.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use proptest::prelude::*;
+use proptest::sample::select;
+
+use super::*;
+use crate::senders::tests::{file, seeded, translator};
+
+fn collect(raw: &[u8], piece: usize) -> Vec<u8> {
+    let mut kept = Collector::default();
+    raw.chunks(piece).for_each(|it| kept.push(it));
+    kept.finish()
+}
+
+fn read(raw: impl AsRef<[u8]>) -> Mail {
+    Mail::parse(&collect(raw.as_ref(), 4096), None)
+}
+
+#[test]
+fn encodings_are_read_as_they_are_meant() {
+    let all: [&[u8]; 7] = [
+        b"Subject: =?iso-8859-1?Q?St=F6rung?=\r\nContent-Type: text/plain; charset=iso-8859-1\r\nContent-Transfer-Encoding: Quoted-Printable\r\n\r\nK=FChlung f=\r\n=E4llt aus",
+        b"Subject: =?utf-8?B?U3TDtnJ1bmc=?=\nContent-Transfer-Encoding: base64\n\nS8O8aGx1bmcgZsOk\nbGx0IGF1cw==\n",
+        b"Subject: St\xf6rung\nContent-Type: text/plain; charset=utf-8\n\nK\xfchlung f\xe4llt aus",
+        "Subject: Störung\nContent-Type: text/plain; charset=iso-8859-1\n\nKühlung fällt aus".as_bytes(),
+        "From ups Mon Jan  5 07:00:00 2026\nSubject: Störung\nContent-Type: text/plain; charset=nonsense\n\nKühlung fällt aus".as_bytes(),
+        "Subject: Störung\nContent-Type: text/html\n\n<style type=x>p{}</style><table><tr><td>K&uuml;hlung</td><td>fällt aus".as_bytes(),
+        "Subject: Störung\nContent-Type: multipart/mixed; boundary=b\n\n--b\nContent-Type: text/plain\n\nKühlung fällt aus".as_bytes(),
+    ];
+    for raw in all {
+        let mail = read(raw);
+        assert_eq!((&*mail.subject, &*mail.text), ("Störung", "Kühlung fällt aus"), "{}", raw.escape_ascii());
+    }
+    assert_eq!(read("Content-Type: text/plain; charset=ISO-2022-JP\n\n\x1b$B>c32\x1b(B").text, "障害");
+    assert_eq!(read("UPS: on battery").text, "UPS: on battery");
+    assert_eq!(read("Subject: only this").subject, "only this");
+    assert_eq!(
+        html::to_text("<div>a</div><a href=\"https://x/?a&amp;b\">graph</a>"),
+        "a\ngraph (https://x/?a&b)"
+    );
+}
+
+#[test]
+fn large_attachments_hide_nothing() {
+    let part = |n| format!("--b\nContent-Type: application/zip; name={n}.zip\n\n{}", "QUFB\n".repeat(60_000));
+    let parts: String = (0..8).map(part).collect();
+    let mail = read(format!(
+        "Content-Type: multipart/mixed; boundary=b\n\n{parts}--b\nContent-Type: text/plain\n\nhelp\n--b--\n"
+    ));
+    assert_eq!(
+        (&*mail.text, mail.attachments.len(), &*mail.attachments[7]),
+        ("help", 8, "7.zip (application/zip)")
+    );
+}
+
+#[test]
+fn deep_nesting_does_not_overflow_the_stack() {
+    for level in [
+        "Content-Type: message/rfc822\n\n",
+        "Content-Type :message/rfc822\n\n",
+        "Content-Type :multipart/digest; boundary=b\n\n--b\n\n",
+    ] {
+        let head = "Subject: deep\nContent-Transfer-Encoding: quoted-printable\n";
+        assert_eq!(read(format!("{head}{}", level.repeat(50_000))).subject, "deep");
+    }
+}
+
+#[test]
+fn programs_may_alarm_but_replies_and_loops_may_not() {
+    for (head, opens) in [
+        ("Auto-Submitted: auto-generated\nPrecedence: bulk", true),
+        ("Return-Path: <>", true),
+        ("Message-ID: <pd-1@other.example>", true),
+        ("auto-submitted: Auto-Replied", false),
+        ("Subject: Automatic reply: disk", false),
+        ("Return-Path: <>\nIn-Reply-To: <1@x>", false),
+        ("From: MAILER-DAEMON@example.org", false),
+        ("Content-Type: multipart/report; report-type=delivery-status", false),
+        ("Message-ID: <pd-1@own.example>", false),
+        ("References: <a@b> <pd-incident-Q1@own.example>", false),
+        ("Received: by a\n".repeat(51).trim(), false),
+    ] {
+        assert_eq!(
+            read(format!("To: a@b\n{head}\n\ntext")).unwanted(Some("own.example")).is_none(),
+            opens,
+            "{head}"
+        );
+    }
+}
+
+#[test]
+fn only_what_is_above_the_quotation_counts() {
+    for (text, expected) in [
+        ("Ack\n\nOn Mon, 5 Jan 2026 at 03:00, pd <\npd@example.com> wrote:\n\n> resolve", "[Acknowledge]"),
+        ("resolve\nit was DNS\n-- \nOperations", "[Resolve, Note(\"it was DNS\")]"),
+        ("ok\n\nSent from my phone\n\nAm 05.01.26 um 03:00 schrieb pd:\n> x", "[Acknowledge]"),
+        ("do not resolve\n________\nFrom: pd\nresolve", "[Note(\"do not resolve\")]"),
+        ("note log of 03:00:\nfull", "[Note(\"log of 03:00:\\nfull\")]"),
+        ("> ack\nresolve", "[]"),
+        (&html::to_text("<div>snooze 2h</div><blockquote type=cite><p>resolve</p>"), "[Snooze(7200s)]"),
+    ] {
+        assert_eq!(format!("{:?}", reply::choices(text).0), expected, "{text}");
+    }
+}
+
+#[test]
+fn rules_decide_what_a_mail_does() {
+    let example = file("docs/senders/mail-rules.toml").unwrap();
+    let strict = format!("email_parsing_fallback = 'discard'\n{example}");
+    let filters = |mode| {
+        format!(
+            "email_filter_mode = '{mode}'\nemail_filters = [{{body_regex = '^two'}}, {{from_email_regex = 'nas'}}]"
+        )
+    };
+    for (settings, subject, expected) in [
+        (&*example, "PROBLEM: disk on db-1", Some("Trigger disk on db-1 db-1")),
+        (&example, "OK: disk on db-1", Some("Resolve disk on db-1")),
+        (&example, "OK:", None),
+        (&example, "PROBLEM: Weekly Report", None),
+        (&example, "other", Some("Trigger")),
+        (&strict, "other", None),
+        ("email_incident_creation = 'on_new_email_subject'", "disk", Some("Trigger disk")),
+        (&filters("or-rules-email"), "disk", Some("Trigger")),
+        (&filters("and-rules-email"), "disk", None),
+    ] {
+        let event =
+            translator(settings).unwrap().mail(&read(format!("From: ups@x\nSubject: {subject}\n\none\ntwo")));
+        let said = event.ok().map(|(it, _)| {
+            format!(
+                "{:?} {} {}",
+                it.action,
+                it.key,
+                it.details.get("host").and_then(|it| it.as_str()).unwrap_or_default()
+            )
+        });
+        assert_eq!(said.as_deref().map(str::trim), expected, "{subject}: {settings}");
+    }
+    assert!(
+        translator(&example.replace("^OK:", "("))
+            .unwrap_err()
+            .starts_with("email_parsers[0]: `(` is no valid")
+    );
+    assert!(translator(&example.replace("incident_key", "key")).unwrap_err().contains("exactly one"));
+}
+
+const PIECES: [&str; 22] = [
+    "\n",
+    "\r\n",
+    "\n\n",
+    "--b\n",
+    "--b--\n",
+    "Subject: ",
+    "From: ",
+    "Received: ",
+    "=?utf-8?B?",
+    "?=",
+    "=F",
+    "<a href='http://x'>",
+    "&#",
+    "ack\n",
+    "3:00 a@b:\n",
+    "Content-Type: multipart/mixed; boundary=b\n",
+    "Content-Type: multipart/alternative; boundary=b\n",
+    "Content-Type: message/rfc822\n",
+    "Content-Type: text/html; charset=utf-7\n",
+    "Content-Type: image/png; name*0*=",
+    "Content-Transfer-Encoding: base64\n",
+    "Content-Transfer-Encoding: quoted-printable\n",
+];
+
+proptest! {
+    #![proptest_config(seeded())]
+    #[test]
+    fn fuzz_mails(
+        pieces in prop::collection::vec(prop_oneof![
+            5 => select(PIECES.to_vec()).prop_map(|it| it.as_bytes().to_vec()),
+            1 => prop::collection::vec(any::<u8>(), 0..6),
+        ], 0..40),
+        piece in 1usize..50,
+    ) {
+        let raw = pieces.concat();
+        prop_assert_eq!(&collect(&raw, piece), &raw);
+        let mail = read(&raw);
+        prop_assert!(!mail.subject.contains(['\r', '\n']) && reply::choices(&mail.text).0.len() <= 2);
+    }
+}

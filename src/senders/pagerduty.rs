@@ -1,0 +1,95 @@
+//! PagerDuty's other formats: Events v1, the form of its plug-in for Nagios, and change events.
+
+use serde_json::{Value, json};
+
+use super::NewEvent;
+use super::json::{first_text, is_url, items, pick, text};
+use crate::domain::change_event::ChangeReport;
+use crate::domain::event::{EventAction, NAME_CHARS_MAX, SUMMARY_CHARS_MAX, Severity, ellipsis};
+use crate::domain::time::Timestamp;
+use crate::door::lenient;
+use crate::encoding::truncate_middle;
+use crate::wire::details::one_line;
+
+/// Of a change event, which the state keeps.
+const CHANGE_DETAILS_MAX: usize = 2_000;
+const CHANGE_LINKS_MAX: usize = 3;
+const URL_BYTES_MAX: usize = 1_000;
+
+/// An event of version 1 as one of version 2. What that version cannot say is filled in, and is no assumption.
+pub fn from_v1(old: &Value) -> Value {
+    let details = &old["details"];
+    let contexts = |kind: &str| {
+        let found: Vec<_> = items(&old["contexts"]).iter().filter(|it| it["type"] == kind).collect();
+        (!found.is_empty()).then_some(found)
+    };
+    let severity = first_text([&details["severity"], &details["SERVICESTATE"]]);
+    let mut new = json!({
+        "routing_key": old["service_key"], "event_action": old["event_type"], "dedup_key": old["incident_key"],
+        "client": old["client"], "client_url": old["client_url"], "links": contexts("link"), "images": contexts("image"),
+        "payload": {
+            "summary": old["description"],
+            "source": first_text([&details["HOSTNAME"], &details["host"], &old["client"], &"unknown".into()]),
+            "severity": lenient::severity(&severity).unwrap_or(Severity::Error),
+            "custom_details": details,
+        },
+    });
+    if let Some(fields) = new.as_object_mut() {
+        fields.retain(|_, value| !value.is_null());
+    }
+    new
+}
+
+/// A notification of Nagios or Icinga, from its macros; `None` for those about flapping and downtimes.
+pub fn nagios(form: &Value) -> Option<NewEvent> {
+    let field = |name: &str| text(&form[name]);
+    let kind = field("NOTIFICATIONTYPE").to_uppercase();
+    if kind.starts_with("FLAPPING") || kind.starts_with("DOWNTIME") {
+        return None;
+    }
+    let (host, service) = (field("HOSTNAME"), field("SERVICEDESC"));
+    let (of, what, key) = if field("pd_nagios_object") == "host" || service.is_empty() {
+        ("HOST", host.clone(), format!("event_source=host;host_name={host}"))
+    } else {
+        (
+            "SERVICE",
+            format!("{service} on {host}"),
+            format!("event_source=service;host_name={host};service_desc={service}"),
+        )
+    };
+    let [state, output] = ["STATE", "OUTPUT"].map(|name| field(&format!("{of}{name}")));
+    // The plug-in sends its whole environment, which has passwords.
+    let kept =
+        ["HOSTADDRESS", &format!("LONG{of}OUTPUT"), &format!("{of}PERFDATA"), &format!("{of}NOTESURL")];
+    Some(NewEvent {
+        summary: format!("{what} is {state}: {output}"),
+        source: host,
+        component: service,
+        severity: (state == "DOWN").then_some(Severity::Critical).or_else(|| lenient::severity(&state)),
+        details: pick(form, &kept),
+        ..NewEvent::new("Nagios", lenient::action(&kind).unwrap_or(EventAction::Trigger), key)
+    })
+}
+
+/// `None`: it has no summary.
+pub fn change(event: &Value) -> Option<ChangeReport> {
+    let payload = &event["payload"];
+    let line = |value: &Value, max| Some(ellipsis(&one_line(&text(value)), max)).filter(|it| !it.is_empty());
+    let link = |it: &Value| {
+        (line(&it["text"], NAME_CHARS_MAX).unwrap_or_default().to_string(), one_line(&text(&it["href"])))
+    };
+    let links =
+        items(&event["links"]).iter().map(link).filter(|(_, url)| is_url(url) && url.len() <= URL_BYTES_MAX);
+    let details =
+        payload.get("custom_details").filter(|it| !it.is_null()).map(|details| match details.to_string() {
+            whole if whole.len() <= CHANGE_DETAILS_MAX => whole,
+            whole => json!({"shortened": truncate_middle(&whole, CHANGE_DETAILS_MAX)}).to_string(),
+        });
+    Some(ChangeReport {
+        summary: line(&payload["summary"], SUMMARY_CHARS_MAX)?,
+        source: line(&payload["source"], NAME_CHARS_MAX),
+        made_at: Timestamp::parse(&text(&payload["timestamp"])),
+        links: links.take(CHANGE_LINKS_MAX).collect(),
+        details: details.map(Into::into),
+    })
+}

@@ -1,0 +1,36 @@
+//! What would come of a body, for `pd integration test`.
+
+use serde_json::{Value, json};
+
+use super::json::parse_any;
+use super::mail::{Collector, Mail};
+use super::{Translation, Translator, encode_all, opsgenie, pagerduty};
+use crate::integration::IntegrationKind;
+
+impl Translator {
+    /// An object with `events` in the format of Events v2, `change`, and why it is `ignored`.
+    pub fn preview(&self, kind: IntegrationKind, raw: &[u8]) -> Value {
+        let translation = if kind == IntegrationKind::Email {
+            let mut kept = Collector::default();
+            kept.push(raw);
+            let mail = Mail::parse(&kept.finish(), None);
+            let event = mail.unwanted(None).map_or_else(|| self.mail(&mail), Err);
+            event.map_or_else(Translation::ignored, |(event, _)| Translation::of([event]))
+        } else {
+            let body = parse_any(raw, None);
+            let is_plain = self.templates.is_none();
+            match kind {
+                IntegrationKind::Opsgenie => Translation::of([opsgenie::alert(&body)]),
+                _ if is_plain && body["service_key"].is_string() => {
+                    return json!({"events": [pagerduty::from_v1(&body)]});
+                }
+                _ if is_plain && body["event_action"].is_string() => return json!({"events": [body]}),
+                IntegrationKind::Nagios => Translation::of(pagerduty::nagios(&body)),
+                _ => self.webhook(kind, &body),
+            }
+        };
+        let events: Vec<Value> =
+            encode_all(&translation.events).iter().flat_map(|it| serde_json::from_slice(it)).collect();
+        json!({"events": events, "change": translation.change, "ignored": translation.ignored})
+    }
+}

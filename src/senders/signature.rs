@@ -1,0 +1,34 @@
+//! Signatures by a shared secret. Grafana, Sentry and GitHub all use an HMAC-SHA256 of the raw body, as hex.
+
+use std::time::Duration;
+
+use aws_lc_rs::hmac::{HMAC_SHA256, Key, verify};
+use data_encoding::HEXLOWER_PERMISSIVE;
+use http::HeaderMap;
+
+use crate::domain::time::Timestamp;
+
+const HEADERS: [&str; 3] = ["x-grafana-alerting-signature", "sentry-hook-signature", "x-hub-signature-256"];
+/// Grafana signs the time, too, if its user names a header for it.
+pub(super) const TIME_HEADER: &str = "X-Grafana-Alerting-Timestamp";
+const AGE_MAX: Duration = Duration::from_secs(5 * 60);
+
+/// # Errors
+/// Why the request does not prove its origin.
+pub fn check(secret: &[u8], headers: &HeaderMap, body: &[u8], now: Timestamp) -> Result<(), &'static str> {
+    let header = |name: &str| headers.get(name)?.to_str().ok().map(str::trim);
+    let given =
+        HEADERS.into_iter().find_map(header).ok_or("it is not signed: enter the secret in the sender")?;
+    let given =
+        HEXLOWER_PERMISSIVE.decode(given.trim_start_matches("sha256=").as_bytes()).unwrap_or_default();
+    let time = header(TIME_HEADER);
+    let signed = [time.map(|time| format!("{time}:")).unwrap_or_default().as_bytes(), body].concat();
+    verify(&Key::new(HMAC_SHA256, secret), &signed, &given)
+        .map_err(|_| "its signature is wrong: give the sender and the integration the same secret")?;
+    let at =
+        time.map(|time| Timestamp::from_millis(i64::from(time.parse::<u32>().unwrap_or_default()) * 1000));
+    if at.is_some_and(|at| now.since(at).max(at.since(now)) > AGE_MAX) {
+        return Err("the time of its signature is more than 5 minutes off: check the sender's clock");
+    }
+    Ok(())
+}

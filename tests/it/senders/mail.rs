@@ -1,0 +1,150 @@
+//! Mail by SMTP and by `pd ingest mail`, and replies to pages.
+
+use std::io::BufReader;
+use std::sync::Arc;
+
+use super::{SOON, add_team, expect_arrivals, expect_incidents, expect_output, path};
+use crate::doubles::smtp::Server;
+use crate::rig::Rig;
+use crate::rig::disk_faults::DiskFaults;
+use crate::rig::smtp::{CONFIG, Client};
+
+const DB: &str = "db@pd.example.org";
+
+fn mail(id: &str, subject: &str) -> String {
+    format!("From: ups@example.org\r\nMessage-ID: <{id}@ups>\r\nSubject: {subject}\r\n\r\nsee the log")
+}
+
+#[track_caller]
+fn expect(code: &str, reply: String) {
+    assert!(reply.starts_with(code), "not {code}: {reply}");
+}
+
+#[test]
+fn mails_open_join_and_resolve_and_count_once() {
+    let mut rig = Rig::start_with(CONFIG);
+    rig.add_integration(&["email", "--address", DB, "--settings", &path("docs/senders/mail-rules.toml")]);
+    assert!(
+        !rig.pd(&["integration", "add", "default", "email", "--address", &DB.to_uppercase()])
+            .status
+            .success()
+    );
+    let joins = rig.secret_file("joins.toml", "email_incident_creation = 'only_if_no_open_incidents'");
+    rig.add_integration(&["email", "--address", "any@pd.example.org", "--settings", &joins]);
+    let (mut client, _) = Client::connect(&rig);
+    for (id, subject) in [("1", "PROBLEM: disk"), ("2", "PROBLEM: disk"), ("3", "OK: disk")] {
+        expect("250", client.send("DB+tag@pd.example.org", mail(id, subject)));
+    }
+    rig.restart();
+    let (mut client, _) = Client::connect(&rig);
+    expect("250", client.send(DB, mail("1", "PROBLEM: disk")));
+    expect("250", client.send(DB, format!("Auto-Submitted: auto-replied\r\n{}", mail("4", "away"))));
+    expect("250", client.send(&format!("{DB},any@pd.example.org"), mail("1", "fan")));
+    expect("550", client.send("somebody@example.org", "relayed"));
+    expect_incidents(&rig, &["resolved PROBLEM: disk", "triggered fan"]);
+    expect_output(&rig, "log 1", &["Triggered once more"]);
+    expect_arrivals(
+        &rig,
+        &["an automatic reply", "opened #2", "joined #2", "no integration has the address somebody@"],
+    );
+    assert_eq!(rig.term(), Some(0));
+    expect("421", client.reply());
+}
+
+#[test]
+fn a_mail_that_cannot_be_stored_is_deferred() {
+    let mut rig = Rig::prepare(&format!("{CONFIG}mails_per_minute = 100000"));
+    let disk = DiskFaults::install(&mut rig);
+    rig.up();
+    rig.add_integration(&["email", "--address", DB]);
+    rig.secret_file("message", &format!("Delivered-To: {DB}\n{}", mail("2", "piped")));
+    let pipe = |more: &str| rig.shell(&format!("pd ingest mail {more} < message")).status.code().unwrap();
+    let (mut client, _) = Client::connect(&rig);
+    std::thread::sleep(std::time::Duration::from_secs(2));
+    disk.read_only();
+    expect("451", client.send(DB, mail("1", "sent")));
+    assert_eq!(pipe("--retry 1s"), 75);
+    disk.recover();
+    rig.wait_until("it is accepted", SOON, || {
+        Client::connect(&rig).0.send(DB, mail("1", "sent")).starts_with("250")
+    });
+    assert_eq!([pipe(""), pipe(""), pipe("--to other@example.org"), pipe("--context none")], [0, 0, 65, 75]);
+    expect_incidents(&rig, &["triggered sent", "triggered piped"]);
+}
+
+#[test]
+fn limits_hold_and_nothing_is_smuggled() {
+    let rig = Rig::start_with(&format!("{CONFIG}size = '1MiB'\nconnections = 4\nmails_per_minute = 5"));
+    rig.add_integration(&["email", "--address", DB]);
+    let ((mut client, _), (mut smuggler, _)) = (Client::connect(&rig), Client::connect(&rig));
+    expect("421", Client::connect(&rig).1);
+    expect("503", client.say(format!("RCPT TO:<{DB}>")));
+    expect("552", client.say("MAIL FROM:<a@example.org> SIZE=2000000"));
+    expect("250", client.say("MAIL FROM: root@(none)"));
+    expect("554", client.say("DATA"));
+    expect("552", client.send(DB, "x".repeat(2 << 20)));
+    for line in ["MAIL FROM:<>", &format!("RCPT TO:<{DB}>"), "DATA"] {
+        smuggler.say(line);
+    }
+    expect("554", smuggler.say(format!("one\n.\r\nMAIL FROM:<>\r\nRCPT TO:<{DB}>\r\nDATA\r\ntwo\r\n.")));
+    assert_eq!(smuggler.reply(), "");
+    // A new minute may begin meanwhile.
+    assert!((0..11).any(|_| client.send(DB, mail("1", "bomb")).starts_with("451")));
+    expect("421", client.say("x".repeat(3_000)));
+    expect_incidents(&rig, &["triggered bomb"]);
+}
+
+#[test]
+fn starttls_forgets_what_came_before_it() {
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
+    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let mut rig = Rig::prepare(&format!("{CONFIG}cert = 'cert.pem'\nkey = 'key.pem'"));
+    rig.secret_file("cert.pem", &made.cert.pem());
+    rig.secret_file("key.pem", &made.signing_key.serialize_pem());
+    rig.up();
+    rig.add_integration(&["email", "--address", DB]);
+    let (mut plain, _) = Client::connect(&rig);
+    assert!(plain.say("EHLO ups").contains("STARTTLS"));
+    expect("220", plain.say("STARTTLS\r\nMAIL FROM:<injected@example.org>"));
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add(made.cert.der().clone()).unwrap();
+    let config =
+        Arc::new(rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth());
+    let tls = rustls::ClientConnection::new(config, "localhost".try_into().unwrap()).unwrap();
+    let mut client = Client(BufReader::new(rustls::StreamOwned::new(tls, plain.0.into_inner())));
+    expect("503", client.say(format!("RCPT TO:<{DB}>")));
+    assert!(!client.say("EHLO ups").contains("STARTTLS"));
+    expect("250", client.send(DB, mail("1", "secret")));
+    expect_incidents(&rig, &["triggered secret"]);
+}
+
+#[test]
+fn a_reply_acts_for_whoever_got_the_page() {
+    let relay = Server::start();
+    let rig = Rig::start_with(&format!("{}\nreply_to = 'reply@pd.example.org'\n{CONFIG}", relay.config()));
+    add_team(&rig);
+    rig.add_integration(&["email", "--address", DB]);
+    rig.trigger("db");
+    let page = relay.wait_for(1, SOON).remove(0);
+    let to = page.header("Reply-To").unwrap();
+    let reply = |head: &str, text: &str| {
+        format!("From: bob@example.org\r\nMessage-ID: <1@x>\r\n{head}\r\n{text}\r\n\r\n> resolve")
+    };
+    let (mut client, _) = Client::connect(&rig);
+    expect("550", client.send(&to.replace('+', "+a"), reply("", "resolve")));
+    expect("250", client.send(&to, reply("Auto-Submitted: auto-generated\r\n", "resolve")));
+    expect("554", client.send(&to, reply("", "")));
+    expect("554", client.send(&to, reply("", "resolve #2")));
+    // A page that is forwarded to an integration ends there.
+    expect("250", client.send(DB, &page.raw));
+    for _ in 0..2 {
+        expect("250", client.send(&to.to_uppercase(), reply("", "Ack\r\non my way")));
+    }
+    expect_incidents(&rig, &["acknowledged disk of db is full"]);
+    assert_eq!(
+        expect_output(&rig, "log 1", &["Acknowledged by ann"]).matches("Note by ann: on my way").count(),
+        1
+    );
+    expect("250", client.send(&to, reply("", "resolve")));
+    expect_incidents(&rig, &["resolved disk of db is full"]);
+}

@@ -1,0 +1,174 @@
+//! Opsgenie's Alert and Heartbeat API.
+
+use std::time::Duration;
+
+use pd::clock::{Clock as _, SystemClock};
+use serde_json::{Value, json};
+
+use super::{add_team, expect_arrivals, expect_incidents, expect_output, post};
+use crate::rig::Rig;
+use crate::rig::http::{Connection, Response};
+
+const KEY: &str = "0a1b2c3d-0000-4000-8000-00000000cafe";
+
+struct Sender<'a>(&'a Rig, &'a str);
+
+impl Sender<'_> {
+    /// `request` is the method and the path.
+    fn send(&self, request: &str, body: &Value) -> Response {
+        let ((method, path), header) =
+            (request.split_once(' ').unwrap(), format!("authorization: GenieKey {}\r\n", self.1));
+        let body = (!body.is_null()).then(|| body.to_string().into_bytes());
+        Connection::open(&self.0.context().address)
+            .unwrap()
+            .request_with(method, path, &header, body.as_deref())
+            .unwrap()
+    }
+
+    fn get(&self, path: &str) -> Value {
+        let answer = self.send(&format!("GET /v2/{path}"), &Value::Null);
+        assert_eq!(answer.status, 200, "{path}: {answer}");
+        answer.json()["data"].take()
+    }
+
+    /// Asks for the result once, and at once.
+    fn result(&self, method: &str, path: &str, body: Value) -> Value {
+        let answer = self.send(&format!("{method} /v2/alerts/{path}"), &body);
+        assert_eq!(answer.status, 202, "{path}: {answer}");
+        self.get(&format!("alerts/requests/{}", answer.json()["requestId"].as_str().unwrap()))
+    }
+
+    /// Returns the alert's id.
+    fn done(&self, method: &str, path: &str, body: Value) -> String {
+        let result = self.result(method, path, body);
+        assert_eq!(result["success"], true, "{path}: {result}");
+        result["alertId"].as_str().unwrap().to_owned()
+    }
+}
+
+fn start() -> Rig {
+    let rig = Rig::start();
+    rig.add_integration(&["opsgenie", "--key", KEY]);
+    rig
+}
+
+#[test]
+fn an_alert_is_created_changed_read_and_closed() {
+    let rig = start();
+    let sender = Sender(&rig, KEY);
+    let new = json!({
+        "message": "disk", "alias": "db 1/größe", "priority": "P2", "tags": ["", "a"], "details": {"free": 2, "tags": "own"},
+        "responders": [{"type": "team", "name": ""}], "note": "first", "user": "",
+    });
+    let id = sender.done("POST", "", new.clone());
+    assert_eq!(sender.done("POST", "", new), id);
+    let until = SystemClock::new().now().plus(Duration::from_secs(3600)).to_iso_millis();
+    for (method, action, body, field, expected) in [
+        ("POST", "acknowledge", Value::Null, "acknowledged", json!(true)),
+        ("POST", "unacknowledge", json!({}), "acknowledged", json!(false)),
+        ("POST", "snooze", json!({"endTime": until}), "snoozedUntil", json!(until)),
+        ("POST", "notes", json!({"note": "second", "user": "cron"}), "priority", json!("P2")),
+        ("PUT", "priority", json!({"priority": "P1"}), "priority", json!("P1")),
+        ("PUT", "message", json!({"message": "disk full"}), "message", json!("disk full")),
+        ("PUT", "description", json!({"description": "very"}), "description", json!("very")),
+        ("POST", "tags", json!({"tags": ["b"]}), "tags", json!(["a", "b"])),
+        ("DELETE", "tags", Value::Null, "tags", json!(["b"])),
+        (
+            "POST",
+            "details",
+            json!({"details": {"x": "y"}}),
+            "details",
+            json!({"free": "2", "tags": "own", "x": "y"}),
+        ),
+        ("DELETE", "details", Value::Null, "details", json!({"x": "y"})),
+        ("POST", "actions/restart", Value::Null, "count", json!(2)),
+    ] {
+        sender.done(
+            method,
+            &format!("db%201%2Fgr%C3%B6%C3%9Fe/{action}/?identifierType=alias&tags=a&keys=free,tags"),
+            body,
+        );
+        assert_eq!(sender.get(&format!("alerts/{id}"))[field], expected, "{method} {action}");
+    }
+    let notes = sender.get("alerts/1/notes?identifierType=tiny&order=asc");
+    assert_eq!(
+        notes.as_array().unwrap().iter().map(|it| &it["note"]).collect::<Vec<_>>(),
+        ["first", "cron: second", "Action: restart"]
+    );
+    sender.done("POST", "", json!({"message": "other", "priority": "urgent"}));
+    assert_eq!(sender.get("alerts?query=status:open+AND+tag:b")[0]["id"], id);
+    assert_eq!(sender.get("alerts/count?query=priority:P3")["count"], 1);
+    let page = sender.send("GET /jsm/ops/integration/v2/alerts?limit=1", &Value::Null).json();
+    assert!(page["paging"]["next"].as_str().unwrap().ends_with("offset=1"), "{page}");
+    sender.done("POST", &format!("{id}/close"), json!({}));
+    // The id of a closed alert does not mean its successor.
+    sender.done("POST", "", json!({"message": "again", "alias": "db 1/größe"}));
+    assert_eq!(sender.result("POST", &format!("{id}/close"), json!({}))["success"], false);
+    expect_incidents(&rig, &["resolved disk full", "triggered other", "triggered again"]);
+}
+
+#[test]
+fn aliases_are_shared_among_opsgenies_senders_only() {
+    let mut rig = start();
+    rig.ok(&["service", "create", "shop", "--policy", "default"]);
+    let other = rig.ok(&["integration", "add", "shop", "opsgenie", "--jq", ".integration_key"]);
+    rig.trigger("a");
+    let id = Sender(&rig, KEY).done("POST", "", json!({"message": "one", "alias": "a"}));
+    rig.restart();
+    let other = Sender(&rig, other.trim());
+    assert_eq!(other.done("POST", "", json!({"message": "two", "alias": "a"})), id);
+    other.done("POST", "a/close?identifierType=alias", Value::Null);
+    for path in ["a/close?identifierType=alias", "1/close?identifierType=tiny"] {
+        assert_eq!(other.result("POST", path, Value::Null)["success"], false);
+    }
+    assert_eq!(other.send("GET /v2/alerts/1?identifierType=tiny", &Value::Null).status, 404);
+    assert_eq!(
+        other.send("GET /v2/alerts/requests/1", &Value::Null).header("x-opsgenie-errortype"),
+        "RequestNotProcessed"
+    );
+    for (key, status) in [("wrong", 401), (&rig.context().routing_key, 403)] {
+        let answer = Sender(&rig, key).send("GET /v2/alerts", &Value::Null);
+        assert!(answer.status == status && answer.json()["requestId"].is_string(), "{answer}");
+    }
+    expect_incidents(&rig, &["triggered disk of a is full", "resolved one"]);
+}
+
+#[test]
+fn responders_decide_who_is_paged() {
+    let relay = crate::doubles::smtp::Server::start();
+    let rig = Rig::start_with(&relay.config());
+    rig.add_integration(&["opsgenie", "--key", KEY]);
+    add_team(&rig);
+    let sender = Sender(&rig, KEY);
+    let (night, ann) = (
+        json!({"type": "escalation", "name": "Night"}),
+        json!({"type": "user", "username": "ann@example.org"}),
+    );
+    for (n, responders, said) in [
+        (1, json!([night, ann]), ["Level 1 pages bob", "asked ann to help"]),
+        (2, json!([ann]), ["Assigned to ann", "Assigned"]),
+        (3, json!([{"type": "team", "name": "gone"}]), ["Level 1 pages ann", "team gone"]),
+    ] {
+        sender.done("POST", "", json!({"message": "disk", "responders": responders}));
+        expect_output(&rig, &format!("log {n}"), &said);
+    }
+    sender.done("POST", "3/escalate?identifierType=tiny", json!({"escalation": night}));
+    sender.done("POST", "3/assign?identifierType=tiny", json!({"owner": ann}));
+    expect_output(
+        &rig,
+        "log 3",
+        &["pages bob, because the integration opsgenie asked for it", "Assigned to ann"],
+    );
+}
+
+#[test]
+fn heartbeats_are_pinged_by_name() {
+    let rig = start();
+    rig.apply(&json!({"heartbeats": [{"name": "night job", "service": "default", "period": "1h"}]}));
+    for name in ["night%20job", "typo"] {
+        assert_eq!(post(&rig, &format!("/v2/heartbeats/{name}/ping?apiKey={KEY}"), "", "").status, 202);
+    }
+    assert!(Sender(&rig, KEY).get("heartbeats")["heartbeats"][0]["lastPingTime"].is_string());
+    assert_eq!(Sender(&rig, KEY).send("DELETE /v2/heartbeats/night%20job", &Value::Null).status, 403);
+    expect_arrivals(&rig, &["ping: typo", "no heartbeat has this name"]);
+}

@@ -1,0 +1,82 @@
+//! Events v1, the Nagios plug-in, and change events.
+
+use serde_json::json;
+
+use super::{expect_incidents, expect_output, post};
+use crate::rig::{Rig, event};
+
+#[test]
+fn old_senders_share_their_keys_with_new_ones() {
+    let rig = Rig::start();
+    let key = &rig.context().routing_key;
+    let send = |key: &str, action: &str| {
+        let body = json!({
+            "service_key": key, "event_type": action, "incident_key": "k", "description": "disk full", "details": {"free": "2 %"},
+            "event_action": "", "payload": null, "contexts": [{"type": "link", "href": "https://example.org/disk"}],
+        });
+        post(&rig, "/generic/2010-04-15/create_event.json", "", &body.to_string())
+    };
+    let answer = send(key, "trigger");
+    assert_eq!((answer.status, &answer.json()["incident_key"]), (200, &json!("k")));
+    assert_eq!(
+        [send("short", "trigger"), send(&"0".repeat(32), "trigger"), send(key, "explode")]
+            .map(|it| it.status),
+        [400; 3]
+    );
+    assert!(!expect_output(&rig, "show k", &["2 %", "https://example.org/disk"]).contains("adjusted"));
+    assert_eq!(post(&rig, &format!("/x-ere/{key}"), "", &event("", "resolve", "k").to_string()).status, 202);
+    for (kind, service) in [
+        ("PROBLEM", "load"),
+        ("PROBLEM", "swap"),
+        ("FLAPPINGSTART", "ping"),
+        ("ACKNOWLEDGEMENT", "load"),
+        ("RECOVERY", "swap"),
+    ] {
+        let form = format!(
+            "CONTACTPAGER={key}&NOTIFICATIONTYPE={kind}&HOSTNAME=db&SERVICEDESC={service}&SERVICESTATE=CRITICAL&SERVICEOUTPUT=too+high"
+        );
+        assert_eq!(post(&rig, "/nagios/2010-04-15/create_event", "", &form).status, 200);
+    }
+    expect_incidents(
+        &rig,
+        &[
+            "resolved disk full",
+            "acknowledged load on db is CRITICAL: too high",
+            "resolved swap on db is CRITICAL: too high",
+        ],
+    );
+    rig.ok(&["show", "event_source=service;host_name=db;service_desc=load"]);
+}
+
+#[test]
+fn a_change_is_shown_with_the_incidents_that_follow() {
+    let mut rig = Rig::start();
+    let key = rig.add_integration(&["events"]);
+    rig.trigger("before");
+    expect_incidents(&rig, &["triggered disk of before is full"]);
+    let old =
+        json!({"routing_key": key, "payload": {"summary": "long ago", "timestamp": "2020-01-01T00:00:00Z"}})
+            .to_string();
+    for _ in 0..2 {
+        assert_eq!(post(&rig, "/v2/change/enqueue", "idempotency-key: 1\r\n", &old).status, 202);
+    }
+    rig.ok(&["change", "add", "deployed 2.4.1", "--link", "https://ci.example.org/7"]);
+    rig.restart();
+    rig.trigger("after");
+    assert!(
+        !expect_output(&rig, "log after", &["before this incident: deployed 2.4.1 https://ci.example.org/7"])
+            .contains("long ago")
+    );
+    assert!(!rig.ok(&["log", "before"]).contains("deployed"));
+    assert_eq!(
+        rig.ok(&["change", "list", "--service", "default", "--jq", ".[].summary"]),
+        "deployed 2.4.1\nlong ago\n"
+    );
+    for (path, count) in [
+        ("/incidents/2/related_change_events", 1),
+        ("/change_events?until=2021-01-01", 1),
+        ("/change_events?team_ids[]=PAAAAAA", 0),
+    ] {
+        assert_eq!(rig.list(path, "change_events").len(), count, "{path}");
+    }
+}

@@ -1,0 +1,179 @@
+//! Webhooks, their signatures, and `pd integration`.
+
+use aws_lc_rs::hmac;
+use pd::clock::{Clock as _, SystemClock};
+use serde_json::{Value, json};
+
+use super::{SOON, expect_arrivals, expect_incidents, expect_output, path, post};
+use crate::doubles::http::{Reply, Server};
+use crate::rig::disk_faults::DiskFaults;
+use crate::rig::{Rig, event};
+
+fn body(name: &str) -> String {
+    std::fs::read_to_string(path(&format!("tests/senders/{name}.json"))).unwrap()
+}
+
+fn send(rig: &Rig, key: &str, headers: &str, body: &str) -> u16 {
+    post(rig, &format!("/integration/{key}/enqueue"), headers, body).status
+}
+
+#[test]
+fn a_group_becomes_alerts_that_survive_a_kill_and_end_one_by_one() {
+    let mut rig = Rig::start();
+    let key = rig.add_integration(&["Prometheus"]);
+    expect_output(
+        &rig,
+        "integration show default alertmanager",
+        &[&format!("url: {}/integration/{key}/enqueue", rig.url())],
+    );
+    assert_eq!(send(&rig, &key, "", &body("alertmanager")), 202);
+    rig.restart();
+    assert_eq!(send(&rig, &key, "", &body("alertmanager").replacen("firing", "resolved", 2)), 202);
+    expect_incidents(&rig, &["resolved Disk of db-1 is full", "triggered Disk of db-2 is full"]);
+    expect_output(&rig, "show 2", &["https://wiki.example.org/disk"]);
+    rig.ok(&["integration", "delete", "default", "alertmanager", "--yes"]);
+    assert_eq!(send(&rig, &key, "", "{}"), 404);
+    assert_eq!(post(&rig, "/v2/enqueue", "", "{").status, 400);
+    expect_arrivals(&rig, &["no integration has the key", "JSON parse error"]);
+}
+
+#[test]
+fn all_alerts_of_a_request_are_stored_or_none() {
+    let mut rig = Rig::prepare("");
+    let disk = DiskFaults::install(&mut rig);
+    rig.up();
+    let key = rig.add_integration(&["alertmanager"]);
+    let group = |name: &str| {
+        let alert =
+            |n| json!({"labels": {"alertname": name, "n": n}, "annotations": {"log": "x".repeat(5_000)}});
+        json!({"alerts": (0..300).map(alert).collect::<Value>()}).to_string()
+    };
+    // A sync that fails halfway ends the process, so the server must be at rest.
+    std::thread::sleep(std::time::Duration::from_secs(2));
+    disk.read_only();
+    let refused = post(&rig, &format!("/integration/{key}/enqueue"), "", &group("refused"));
+    assert!(refused.status == 503 && !refused.header("retry-after").is_empty(), "{refused}");
+    disk.recover();
+    rig.wait_until("it is accepted", SOON, || send(&rig, &key, "", &group("stored")) == 202);
+    expect_incidents(&rig, &["triggered stored"; 300]);
+    expect_arrivals(&rig, &["deferred", "opened #300"]);
+}
+
+#[test]
+fn with_a_secret_only_signed_requests_count() {
+    let mut rig = Rig::start();
+    let file = rig.secret_file("secret", "S3cret\n");
+    let sign = |secret: &str, text: &str| {
+        pd::keyring::hex(
+            hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), text.as_bytes()).as_ref(),
+        )
+    };
+    let senders = [
+        ("github", "x-hub-signature-256: sha256="),
+        ("sentry", "sentry-hook-signature: "),
+        ("grafana", "x-grafana-alerting-signature: "),
+    ];
+    let keys = senders.map(|(kind, _)| rig.add_integration(&[kind, "--secret-file", &file]));
+    rig.ok(&["store", "rotate-key", "--data", &rig.data().display().to_string()]);
+    rig.restart();
+    for ((kind, header), key) in senders.iter().zip(&keys) {
+        let body = body(kind);
+        let signed = |secret| format!("{header}{}\r\n", sign(secret, &body));
+        assert_eq!(
+            [String::new(), signed("s3cret"), signed("S3cret")].map(|it| send(&rig, key, &it, &body)),
+            [401, 401, 202],
+            "{kind}"
+        );
+        assert_eq!(rig.post_event(&event(key, "trigger", "around")).status, 400);
+    }
+    for (age, status) in [(0, 202), (600, 401)] {
+        let (at, body) = (SystemClock::new().now().as_millis() / 1000 - age, body("grafana"));
+        let headers = format!(
+            "x-grafana-alerting-timestamp: {at}\r\n{}{}\r\n",
+            senders[2].1,
+            sign("S3cret", &format!("{at}:{body}"))
+        );
+        assert_eq!(send(&rig, &keys[2], &headers, &body), status);
+    }
+    assert!(!rig.ok(&["export"]).contains("ecret ="));
+    rig.ok(&["integration", "set", "default", "github", "--no-secret"]);
+    assert_eq!(send(&rig, &keys[0], "", &body("github-deployment").replace("failure", "success")), 202);
+    expect_output(&rig, "change list", &["release-bot deployed v2.4.1 to production"]);
+    expect_incidents(
+        &rig,
+        &[
+            "triggered Workflow Nightly failed on main of example/shop",
+            "triggered KeyError: basket",
+            "triggered Slow checkout on checkout",
+        ],
+    );
+}
+
+#[test]
+fn sns_is_believed_by_its_signature() {
+    let amazon = Server::start();
+    amazon.reply_with(Reply::Text(include_str!("../../senders/sns.pem")));
+    amazon.reply_once_with(Reply::Status(500));
+    let rig = Rig::start_with(&format!("[cloudwatch]\nsns_url = \"{}\"\n", amazon.url()));
+    let (key, alarm) = (rig.add_integration(&["cloudwatch"]), body("cloudwatch"));
+    for (body, status) in [
+        (body("sns-subscribe"), 503),
+        (body("sns-subscribe"), 202),
+        (body("sns-elsewhere"), 401),
+        (alarm.replace("812.0", "1.0"), 401),
+        (alarm.replace("amazonaws.com/", "example.invalid/"), 401),
+        ("{}".to_owned(), 400),
+        (alarm.clone(), 202),
+        (body("cloudwatch-ok"), 202),
+        // A retry after a lost answer opens nothing.
+        (alarm, 202),
+    ] {
+        assert_eq!(send(&rig, &key, "", &body), status, "{body}");
+    }
+    rig.trigger("last");
+    expect_incidents(&rig, &["resolved Queue is long", "triggered disk of last is full"]);
+    let asked: Vec<_> = amazon.requests().into_iter().skip(1).map(|it| it.path).collect();
+    assert_eq!(asked, ["/SimpleNotificationService-1.pem", "/?Action=ConfirmSubscription&Token=t"]);
+}
+
+#[test]
+fn settings_are_tried_used_exported_and_applied() {
+    let rig = Rig::start();
+    let key = rig.add_integration(&["webhook", "--settings", &path("docs/senders/pingdom.toml")]);
+    rig.add_integration(&["email", "--settings", &path("docs/senders/mail-rules.toml")]);
+    let tried = rig.ok(&[
+        "integration",
+        "test",
+        &path("tests/senders/pingdom.json"),
+        "--service",
+        "default",
+        "--integration",
+        "webhook",
+    ]);
+    assert!(
+        tried.contains("trigger: Shop is down: Timeout") && tried.contains("would open an incident"),
+        "{tried}"
+    );
+    assert_eq!(send(&rig, &key, "", &body("pingdom")), 202);
+    let exported = rig.ok(&["export"]);
+    assert_eq!(
+        rig.pd(&["apply", "-f", &rig.secret_file("all.toml", &exported), "--error-unchanged"]).status.code(),
+        Some(3),
+        "{exported}"
+    );
+    rig.ok(&["apply", "-f", &rig.secret_file("all.toml", &exported.replace("}} is {{", "}} went {{"))]);
+    assert_eq!(send(&rig, &key, "", &body("pingdom").replace("31", "32")), 202);
+    expect_incidents(&rig, &["triggered Shop is down: Timeout", "triggered Shop went down: Timeout"]);
+    let wrong = rig.pd(&[
+        "integration",
+        "add",
+        "default",
+        "zabbix",
+        "--settings",
+        &path("docs/senders/pingdom.toml"),
+    ]);
+    assert!(
+        String::from_utf8_lossy(&wrong.stderr).contains("templates are for integrations of the kind webhook"),
+        "{wrong:?}"
+    );
+}
