@@ -72,7 +72,7 @@ async fn lists(archive: &SqliteArchive, clock: &SystemClock, name: &str, filter:
     for by in [SortBy::Number, SortBy::ResolvedAt, SortBy::Urgency] {
         for descending in [false, true] {
             let paging = measure(clock, async || {
-                archive.rows(filter, Sort { by, descending }, PAGE).await.unwrap();
+                archive.rows(filter, Sort { by, descending, then: None }, PAGE).await.unwrap();
             })
             .await;
             let way = if descending { "descending" } else { "ascending" };

@@ -41,6 +41,7 @@ pub mod door;
 pub mod drill;
 pub mod encoding;
 mod fields;
+pub mod forwarding;
 pub mod ids;
 pub mod inbound;
 pub mod incidents;

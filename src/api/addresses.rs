@@ -25,7 +25,16 @@ pub(super) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Fin
         found.chain(unverified(view, user, channels)).chain(time_zone(view, user)).collect::<Vec<_>>()
     };
     let teams = view.state.team_channels.values().filter_map(|team| team_channel(view, team, channels));
-    users.flat_map(|user| of(user)).chain(unanswered_tests(view)).chain(teams).collect()
+    let forwards = view.state.forwards.values().filter_map(|it| {
+        let why = super::forwards::problem(view, it)?;
+        Some(finding(
+            view.reference(it.service),
+            "forward_fails",
+            WARNING,
+            format!("forward {}: {why}", it.name),
+        ))
+    });
+    users.flat_map(|user| of(user)).chain(unanswered_tests(view)).chain(teams).chain(forwards).collect()
 }
 
 /// Users who have not answered the test page before their shift: a problem once it has begun.

@@ -13,12 +13,14 @@ use subtle::ConstantTimeEq as _;
 
 use super::context::Api;
 use super::error::Error;
+use super::foreign_text;
 use super::redaction;
 use super::routes::{self, Route, SelfService};
 use crate::domain::access::{Access, last_administrator};
 use crate::domain::id::TokenId;
 use crate::domain::incidents::state::State;
 use crate::domain::time::Timestamp;
+use crate::domain::token::Scope;
 use crate::domain::token::Token;
 use crate::keyring::hex;
 
@@ -45,7 +47,9 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
         Some(_) | None => {
             request.extensions_mut().insert(Arc::clone(&token));
             request.extensions_mut().insert(route);
-            redaction::redact_response(&api, &token, next.run(request).await).await
+            let is_marked = token.scope == Scope::Agent && foreign_text::may_be_in(request.uri().path());
+            let answer = redaction::redact_response(&api, &token, next.run(request).await).await;
+            if is_marked { foreign_text::mark_response(answer).await } else { answer }
         }
     };
     if let Some(usage) = usage {
@@ -77,7 +81,9 @@ fn check_access(
 /// The error for a token whose access is not sufficient.
 pub(super) fn access_denied(state: &State, token: &Token, access: Access, now: Timestamp) -> Error {
     let mut error = format!("the token `{}` may only {}", token.label, access.phrase());
-    if last_administrator(state, now).is_none() {
+    if token.scope == Scope::Agent {
+        error.push_str(": it belongs to an agent, and this needs a person");
+    } else if last_administrator(state, now).is_none() {
         error.push_str(NO_ADMINISTRATOR_HINT);
     }
     Error::denied(error)

@@ -1,13 +1,17 @@
 //! Bodies of requests: bounded, and read with errors that name the field.
 
+use std::collections::BTreeMap;
+
 use axum::body::{HttpBody as _, to_bytes};
 use axum::extract::{FromRequest, Request};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::error::Category;
+use serde_json::value::RawValue;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::error::Error;
 use crate::clock::is_timeout;
+use crate::wire::rest::envelope::{Named, One};
 
 const BODY_BYTES_MAX: usize = 1 << 20;
 
@@ -83,6 +87,21 @@ fn wrong(bytes: &[u8], path: &str, error: &serde_json::Error) -> Error {
         Category::Syntax | Category::Eof | Category::Io => {
             Error::invalid(format!("the body is not JSON: {error}"))
         }
+    }
+}
+
+/// An object that may also come without its name around it, as `go-pagerduty` sends teams.
+pub(crate) struct Bare<T>(pub(crate) Body<One<T>>);
+
+impl<T: Named + DeserializeOwned, S: Send + Sync> FromRequest<S> for Bare<T> {
+    type Rejection = Error;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self, Error> {
+        let json: Box<RawValue> = read(request, BODY_BYTES_MAX).await?;
+        let bytes = json.get().as_bytes();
+        let fields: BTreeMap<String, IgnoredAny> = parse(bytes)?;
+        let is_wrapped = fields.is_empty() || fields.contains_key(T::ONE);
+        Ok(Self(Body(if is_wrapped { parse(bytes)? } else { One(parse(bytes)?) })))
     }
 }
 

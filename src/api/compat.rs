@@ -32,8 +32,34 @@ const MISSING_ABILITIES: [&str; 10] = [
     "time_based_alert_grouping",
 ];
 
+/// What `pd` does not have and clients ask for in passing, with the name of each list.
+const EMPTY_LISTS: [(&str, &str); 17] = [
+    ("/alert_grouping_settings", "alert_grouping_settings"),
+    ("/addons", "addons"),
+    ("/business_services", "business_services"),
+    ("/escalation_policies/{id}/tags", "tags"),
+    ("/event_orchestrations", "orchestrations"),
+    ("/extension_schemas", "extension_schemas"),
+    ("/extensions", "extensions"),
+    ("/incident_workflows", "incident_workflows"),
+    ("/incidents/{id}/past_incidents", "past_incidents"),
+    ("/incidents/{id}/related_incidents", "related_incidents"),
+    ("/service_dependencies/technical_services/{id}", "relationships"),
+    ("/status_pages", "status_pages"),
+    ("/tags", "tags"),
+    ("/teams/{id}/tags", "tags"),
+    ("/users/{id}/tags", "tags"),
+    ("/v3/schedules", "schedules"),
+    ("/v3/schedules/{id}/rotations", "rotations"),
+];
+
 pub(super) fn routes() -> Routes {
-    Routes::default()
+    let empty = |routes: Routes, (path, name): (&'static str, &'static str)| {
+        routes.get(path, Observe, move |cx: RequestContext| async move { empty_list(&cx, name) })
+    };
+    EMPTY_LISTS
+        .into_iter()
+        .fold(Routes::default(), empty)
         .get("/abilities", Observe, abilities)
         .get("/abilities/{name}", Observe, ability)
         .get("/licenses", Observe, licenses)
@@ -42,6 +68,13 @@ pub(super) fn routes() -> Routes {
         .get("/priorities/{id}", Observe, priority)
         .get("/vendors", Observe, vendors)
         .get("/vendors/{id}", Observe, vendor)
+}
+
+fn empty_list(cx: &RequestContext, name: &str) -> Reply {
+    let page = cx.query.page()?.page_info(false, 0);
+    let body =
+        serde_json::json!({name: [], "limit": page.limit, "offset": page.offset, "more": false, "total": 0});
+    Ok(reply::json(StatusCode::OK, &body))
 }
 
 async fn abilities(_: RequestContext) -> Reply {

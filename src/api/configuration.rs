@@ -11,6 +11,7 @@ use super::error::{Error, Reply};
 use super::reply;
 use super::routes::Routes;
 use crate::as_code::{self, ConfigContext, DesiredConfig, Unmanaged, export_marked};
+use crate::domain::access::Access::Configure;
 use crate::domain::access::Access::{Administer, Observe};
 use crate::domain::command::{CommandOutput, Operation, Rejection};
 use crate::domain::desired::{Deletion, Desired, fold_name};
@@ -37,7 +38,11 @@ const FIELD_NAMES: [(&str, &str); 4] = [
 ];
 
 pub(super) fn routes() -> Routes {
-    Routes::default().get("/configuration", Observe, export).post("/configuration", Administer, apply)
+    Routes::default().get("/configuration", Observe, export).post("/configuration", Administer, apply).post(
+        "/configuration/on_call",
+        Configure,
+        apply_on_call,
+    )
 }
 
 async fn export(cx: RequestContext) -> Reply {
@@ -61,6 +66,14 @@ async fn apply(mut cx: RequestContext, LargeBody(asked, _place): LargeBody<Apply
     }
     submit_commands(&mut cx, wanted, &state).await?;
     reply::one(Plan { applied: true, ..plan })
+}
+
+/// The same for schedules and escalation policies alone, which managers may change, too.
+async fn apply_on_call(cx: RequestContext, body: LargeBody<Apply>) -> Reply {
+    if !body.0.configuration.is_on_call_only() {
+        return Err(Error::invalid("configuration: only schedules and escalation_policies are taken here"));
+    }
+    apply(cx, body).await
 }
 
 /// The result of trying a configuration on a copy of the state.

@@ -16,6 +16,7 @@ use crate::domain::access::Access::{Configure, Observe};
 use crate::domain::command::Operation;
 use crate::domain::event::Severity;
 use crate::domain::expression::{Condition, Template};
+use crate::domain::format::MOVING_IN;
 use crate::domain::id::PriorityId;
 use crate::domain::rule::{Actions, Rule, RuleRef, RuleScope};
 use crate::domain::service::Service;
@@ -79,6 +80,7 @@ fn show_rule(view: &View<'_>, scope: RuleScope, rule: &Rule) -> EventRule {
     let counts = view.state.rule_counts.get(&name).map(|counts| RuleCounts {
         dropped: counts.dropped,
         failed: counts.failed,
+        shadowed: counts.shadowed,
         last_failure: counts.last_failure.as_deref().map(str::to_owned),
         last_at: Some(counts.last_at.to_iso()),
     });
@@ -87,6 +89,7 @@ fn show_rule(view: &View<'_>, scope: RuleScope, rule: &Rule) -> EventRule {
         condition: rule.condition.as_ref().map(|condition| condition.source().to_string()),
         disabled: rule.disabled,
         stop: rule.stop,
+        shadow: rule.shadow,
         actions: show_actions(&rule.actions),
         counts: Some(counts.unwrap_or_default()),
     }
@@ -106,13 +109,17 @@ fn show_actions(actions: &Actions) -> RuleActions {
     }
 }
 
-fn rule_of(cx: &RequestContext, index: usize, rule: EventRule) -> Result<Rule, Error> {
+pub(super) fn rule_of(cx: &RequestContext, index: usize, rule: EventRule) -> Result<Rule, Error> {
+    if rule.shadow {
+        cx.require_format(MOVING_IN)?;
+    }
     let path = format!("event_rules[{index}].actions");
     Ok(Rule {
         name: rule.name.trim().into(),
         condition: rule.condition.as_deref().filter(|text| !text.trim().is_empty()).map(Condition::new),
         disabled: rule.disabled,
         stop: rule.stop,
+        shadow: rule.shadow,
         actions: actions(cx, &path, rule.actions)?,
     })
 }

@@ -9,8 +9,10 @@ use super::listing::Filter;
 use super::resource::{Editable, Resource, create, delete, get, list, update};
 use super::routes::Routes;
 use super::view::View;
+use crate::as_code::cron_of;
 use crate::domain::access::Access::{Configure, Observe};
 use crate::domain::command::Operation;
+use crate::domain::format::MOVING_IN;
 use crate::domain::heartbeat::{Health, Heartbeat, HeartbeatChange, LastPing, NewHeartbeat, PingKind};
 use crate::domain::id::{HeartbeatId, ServiceId};
 use crate::domain::service::RoutingKey;
@@ -39,6 +41,8 @@ impl Resource for Heartbeat {
             key: self.key.to_string(),
             url: view.links.api("heartbeat", self.key),
             period: self.period.as_secs(),
+            cron: self.cron.as_ref().map(|it| it.expression.to_string()),
+            time_zone: self.cron.as_ref().map(|it| it.time_zone.to_string()),
             grace: self.grace.as_secs(),
             max_runtime: self.max_runtime.map(|runtime| runtime.as_secs()),
             paused: self.paused,
@@ -65,7 +69,17 @@ impl Editable for Heartbeat {
 
     fn edit(cx: &RequestContext, old: Option<&Self>, body: HeartbeatUpdate) -> Result<Operation, Error> {
         let service = body.service.map(|it| id_of::<ServiceId>("heartbeat.service", &it)).transpose()?;
+        let known = old.and_then(|old| old.cron.as_ref()).filter(|_| body.period.is_none());
+        let cron = cron_of(
+            body.cron.as_deref().or(known.map(|it| &*it.expression)),
+            body.time_zone.as_deref().or(known.map(|it| &*it.time_zone)),
+        )
+        .map_err(Error::invalid)?;
+        if cron.is_some() {
+            cx.require_format(MOVING_IN)?;
+        }
         let fields = HeartbeatChange {
+            cron,
             name: body.name.map(|name| name.trim().into()),
             period: body.period.map(Duration::from_secs),
             grace: body.grace.map(Duration::from_secs),

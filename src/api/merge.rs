@@ -12,17 +12,6 @@ pub(crate) enum IncidentSource {
     Archived(IncidentNumber),
 }
 
-/// The order of a list; rows with different numbers are never equal.
-fn order(sort: Sort, a: &Row, b: &Row) -> Ordering {
-    let by = match sort.by {
-        SortBy::Number => Ordering::Equal,
-        SortBy::ResolvedAt => a.resolved_at.cmp(&b.resolved_at),
-        SortBy::Urgency => a.urgency.cmp(&b.urgency),
-    };
-    let ascending = by.then(a.number.cmp(&b.number));
-    if sort.descending { ascending.reverse() } else { ascending }
-}
-
 /// The rows `offset..end` of both lists merged, and the number of rows found, at most `end + 1`.
 ///
 /// `live` is sorted by number; an incident that is in both (it is being archived) counts as live. `archived` is sorted
@@ -37,14 +26,14 @@ pub(crate) fn merge(
     archived.retain(|row| !is_live(&live, row));
     let wanted = end + 1;
     match sort {
-        Sort { by: SortBy::Number, descending: false } => {}
-        Sort { by: SortBy::Number, descending: true } => live.reverse(),
+        Sort { by: SortBy::Number, descending: false, .. } => {}
+        Sort { by: SortBy::Number, descending: true, .. } => live.reverse(),
         sort => keep_first(&mut live, wanted, sort),
     }
     let mut live = live.into_iter().peekable();
     let mut archived = archived.into_iter().peekable();
     let mut next = || match (live.peek(), archived.peek()) {
-        (Some(a), Some(b)) if order(sort, a, b) == Ordering::Greater => {
+        (Some(a), Some(b)) if sort.compare(a, b) == Ordering::Greater => {
             archived.next().map(|row| IncidentSource::Archived(row.number))
         }
         (Some(_), _) => live.next().map(|row| IncidentSource::Live(row.number)),
@@ -64,10 +53,10 @@ pub(crate) fn is_live(live: &[Row], row: &Row) -> bool {
 /// Keeps the first `n` rows, in order.
 fn keep_first(rows: &mut Vec<Row>, n: usize, sort: Sort) {
     if n < rows.len() {
-        rows.select_nth_unstable_by(n, |a, b| order(sort, a, b));
+        rows.select_nth_unstable_by(n, |a, b| sort.compare(a, b));
         rows.truncate(n);
     }
-    rows.sort_unstable_by(|a, b| order(sort, a, b));
+    rows.sort_unstable_by(|a, b| sort.compare(a, b));
 }
 
 #[cfg(test)]
@@ -92,7 +81,7 @@ mod tests {
 
     fn sort() -> impl Strategy<Value = Sort> {
         let by = prop_oneof![Just(SortBy::Number), Just(SortBy::ResolvedAt), Just(SortBy::Urgency)];
-        (by, any::<bool>()).prop_map(|(by, descending)| Sort { by, descending })
+        (by, any::<bool>()).prop_map(|(by, descending)| Sort { by, descending, then: None })
     }
 
     fn sorted(mut rows: Vec<Row>, sort: Sort) -> Vec<Row> {

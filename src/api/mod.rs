@@ -31,9 +31,12 @@ mod explanation;
 mod explanation_text;
 mod feeds;
 mod fields;
+mod foreign_text;
 mod format;
+mod forwards;
 mod grouping;
 mod heartbeats;
+mod history;
 mod hours;
 mod ical;
 mod ical_import;
@@ -55,10 +58,12 @@ mod policies;
 mod query;
 mod redaction;
 mod reply;
+mod reports;
 mod resource;
 mod route_test;
 pub mod routes;
 mod rule_text;
+mod rule_trial;
 mod schedules;
 mod senders;
 mod services;
@@ -144,6 +149,7 @@ fn routes_with_token() -> Routes {
         explanation::routes(),
         feeds::routes(),
         format::routes(),
+        forwards::routes(),
         heartbeats::routes(),
         incident_page::routes(),
         incidents::routes(),
@@ -155,7 +161,9 @@ fn routes_with_token() -> Routes {
         oncalls::routes(),
         overrides::routes(),
         policies::routes(),
+        reports::routes(),
         route_test::routes(),
+        rule_trial::routes(),
         schedules::routes(),
         senders::routes(),
         services::routes(),

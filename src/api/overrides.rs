@@ -12,6 +12,7 @@ use super::routes::Routes;
 use super::schedules::{check_range, is_instant, parse_time};
 use crate::domain::access::Access::{Observe, Respond};
 use crate::domain::command::Operation;
+use crate::domain::format::MOVING_IN;
 use crate::domain::id::OverrideId;
 use crate::domain::schedule::changes::NewOverride;
 use crate::domain::schedule::zone::Zone;
@@ -27,6 +28,8 @@ pub(super) fn routes() -> Routes {
     Routes::default()
         .get("/schedules/{id}/overrides", Observe, list)
         .post("/schedules/{id}/overrides", Respond, create)
+        // An addition of `pd`.
+        .post("/schedules/{id}/swaps", Respond, swap)
         .delete("/schedules/{id}/overrides/{override_id}", Respond, delete)
 }
 
@@ -101,11 +104,7 @@ async fn create_one(
     new: &OverrideCreate,
 ) -> Result<wire::Override, Error> {
     let zone = Zone::named_or_utc(&schedule.time_zone);
-    let new = NewOverride {
-        user: id_of(&format!("{path}.user"), &new.user)?,
-        start: parse_time(&zone, &format!("{path}.start"), &new.start)?,
-        end: parse_time(&zone, &format!("{path}.end"), &new.end)?,
-    };
+    let new = parse(&zone, path, new)?;
     let ask = Operation::CreateOverride { schedule: schedule.id, new };
     let id = cx.submit_new(ask, None, "override").await?;
     let schedule = cx.object::<Schedule>(&schedule.id.to_string())?;
@@ -128,4 +127,25 @@ async fn delete(mut cx: RequestContext, Path((id, entry)): Path<(String, String)
             Ok(reply::json(StatusCode::OK, &One(shown)))
         }
     }
+}
+
+fn parse(zone: &Zone, path: &str, new: &OverrideCreate) -> Result<NewOverride, Error> {
+    Ok(NewOverride {
+        user: id_of(&format!("{path}.user"), &new.user)?,
+        start: parse_time(zone, &format!("{path}.start"), &new.start)?,
+        end: parse_time(zone, &format!("{path}.end"), &new.end)?,
+    })
+}
+
+/// Creates two overrides, or none.
+async fn swap(mut cx: RequestContext, Path(id): Path<String>, Body(new): Body<OverridesCreate>) -> Reply {
+    cx.require_format(MOVING_IN)?;
+    let schedule = cx.object::<Schedule>(&id)?;
+    let Some([one, other]) = new.many.as_deref() else {
+        return Err(Error::invalid("overrides: expected two"));
+    };
+    let zone = Zone::named_or_utc(&schedule.time_zone);
+    let overrides = [parse(&zone, "overrides[0]", one)?, parse(&zone, "overrides[1]", other)?];
+    cx.submit(Operation::SwapShifts { schedule: schedule.id, overrides }, None).await?;
+    reply::no_content()
 }

@@ -16,6 +16,7 @@ pub(crate) fn effects(view: &View<'_>, effects: &[RuleEffect]) -> String {
 
 fn effect(view: &View<'_>, effect: &RuleEffect) -> String {
     match effect {
+        RuleEffect::Shadowed(all) => format!("in shadow; otherwise: {}", effects(view, all)),
         RuleEffect::Dropped => "dropped".to_owned(),
         RuleEffect::Suppressed => "suppressed: nobody is paged".to_owned(),
         RuleEffect::Paused(wait) => format!("paused for {}", duration_text(*wait)),

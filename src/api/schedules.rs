@@ -18,6 +18,7 @@ use super::teams::TeamFilter;
 use super::view::{RenderOptions, View};
 use crate::domain::access::Access::{Configure, Observe};
 use crate::domain::command::Operation;
+use crate::domain::format::MOVING_IN;
 use crate::domain::id::{ScheduleId, UserId};
 use crate::domain::incidents::decide::preview_schedule as try_out;
 use crate::domain::schedule::changes::{LayerFields, ScheduleChange};
@@ -60,8 +61,11 @@ impl Resource for Schedule {
 impl Editable for Schedule {
     type Body = ScheduleUpdate;
 
-    fn edit(_: &RequestContext, old: Option<&Self>, body: ScheduleUpdate) -> Result<Operation, Error> {
+    fn edit(cx: &RequestContext, old: Option<&Self>, body: ScheduleUpdate) -> Result<Operation, Error> {
         let change = Box::new(change(old, body)?);
+        if change.layers.iter().flatten().any(|layer| layer.working_days == Some(true)) {
+            cx.require_format(MOVING_IN)?;
+        }
         Ok(match old {
             Some(old) => Operation::UpdateSchedule { id: old.id, change },
             None => Operation::CreateSchedule(change),
@@ -225,6 +229,7 @@ fn layer(zone: &Zone, path: &str, layer: LayerUpdate) -> Result<LayerFields, Err
             .map(|(n, member)| id_of(&format!("{path}.users[{n}].user"), &member.user))
             .collect::<Result<_, _>>()?,
         rotation_virtual_start: first.transpose()?.unwrap_or(start),
+        working_days: layer.working_days,
         turn: Duration::from_secs(layer.rotation_turn_length_seconds),
         restrictions: restrictions
             .map(|(n, it)| restriction(&format!("{path}.restrictions[{n}]"), it))

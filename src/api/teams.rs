@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use axum::body::Bytes;
 use axum::extract::Path;
 
+use super::body::Bare;
 use super::context::RequestContext;
 use super::error::{Error, Reply};
 use super::fields::minutes;
@@ -54,9 +55,9 @@ impl TeamFilter {
 pub(super) fn routes() -> Routes {
     Routes::default()
         .get("/teams", Observe, list::<Team>)
-        .post("/teams", Configure, create::<Team>)
+        .post("/teams", Configure, async |cx, Bare(body)| create::<Team>(cx, body).await)
         .get("/teams/{id}", Observe, get::<Team>)
-        .put("/teams/{id}", Configure, update::<Team>)
+        .put("/teams/{id}", Configure, async |cx, id, Bare(body)| update::<Team>(cx, id, body).await)
         .delete("/teams/{id}", Configure, delete)
         .get("/teams/{id}/members", Observe, members)
         .put("/teams/{id}/users/{user_id}", Configure, join)

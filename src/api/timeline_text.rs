@@ -9,6 +9,7 @@ use crate::domain::incident::{
 };
 use crate::domain::purpose::Audience;
 use crate::domain::responder::Reply;
+use crate::domain::rule::RuleEffect;
 use crate::domain::schedule::{LevelOnCall, OnCall, OnCallSource};
 
 /// One sentence about a log entry: what happened, and why.
@@ -96,6 +97,8 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
             let href = href.as_ref().map(|href| format!(" {href}")).unwrap_or_default();
             format!("Change {before} before this incident: {summary}{href}")
         }
+        LogEntryKind::Rated { worth_it: true } => format!("{by} found it worth a page"),
+        LogEntryKind::Rated { worth_it: false } => format!("{by} found it not worth a page"),
         LogEntryKind::LinkRemoved { removed } => {
             format!("A link by {by} was removed by {}", agent_name(view, incident, removed.by))
         }
@@ -157,6 +160,9 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         }
         LogEntryKind::PolicyChanged { policy } => {
             format!("Escalation policy changed to {} by {by}", view.name(*policy))
+        }
+        LogEntryKind::RuleApplied { rule, effects } if matches!(effects[..], [RuleEffect::Shadowed(_)]) => {
+            format!("The {rule} runs {}", rule_text::effects(view, effects))
         }
         LogEntryKind::RuleApplied { rule, effects } => {
             format!("The {rule} applied: {}", rule_text::effects(view, effects))

@@ -15,6 +15,7 @@ use super::users::role_of;
 use super::view::{View, role};
 use crate::domain::access::Access::{self, Administer, Observe};
 use crate::domain::command::{NewToken, Operation};
+use crate::domain::format::MOVING_IN;
 use crate::domain::id::TokenId;
 use crate::domain::time::Timestamp;
 use crate::domain::token::{Scope, Token};
@@ -49,6 +50,7 @@ impl Resource for Token {
             scope: match self.scope {
                 Scope::Full => wire::Scope::Full,
                 Scope::Read => wire::Scope::Read,
+                Scope::Agent => wire::Scope::Agent,
             },
             role: self.role.map(role),
             created_at: self.created_at.to_iso(),
@@ -73,6 +75,7 @@ async fn create(mut cx: RequestContext, Body(One(new)): Body<One<TokenCreate>>) 
         scope: match new.scope {
             None | Some(wire::Scope::Full) => Scope::Full,
             Some(wire::Scope::Read) => Scope::Read,
+            Some(wire::Scope::Agent) => cx.require_format(MOVING_IN).map(|()| Scope::Agent)?,
         },
         role: Some(role.unwrap_or(Role::Owner)),
         label: new.label.unwrap_or_else(|| "API token".to_owned()).into(),

@@ -136,7 +136,7 @@ impl Archive for MemoryArchive {
 
     async fn by_key(&self, key: &DedupKey, max: usize) -> Result<Vec<IncidentNumber>, Error> {
         let filter = Filter { key: Some(key.clone()), ..Filter::default() };
-        let sort = Sort { by: SortBy::Number, descending: true };
+        let sort = Sort { by: SortBy::Number, descending: true, then: None };
         Ok(self.rows(&filter, sort, max).await?.iter().map(|row| row.number).collect())
     }
 
@@ -150,14 +150,7 @@ impl Archive for MemoryArchive {
                     resolved_at: facets.resolved_at,
                 })
                 .collect();
-            match sort.by {
-                SortBy::Number => rows.sort_by_key(|row| row.number),
-                SortBy::ResolvedAt => rows.sort_by_key(|row| (row.resolved_at, row.number)),
-                SortBy::Urgency => rows.sort_by_key(|row| (row.urgency, row.number)),
-            }
-            if sort.descending {
-                rows.reverse();
-            }
+            rows.sort_by(|a, b| sort.compare(a, b));
             rows.truncate(max);
             rows
         })

@@ -9,6 +9,7 @@ pub mod memory;
 mod query;
 pub mod sqlite;
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -52,6 +53,25 @@ pub struct Sort {
     pub by: SortBy,
     /// Largest first.
     pub descending: bool,
+    /// What decides between equals, and whether the largest come first.
+    pub then: Option<(SortBy, bool)>,
+}
+
+impl Sort {
+    /// Rows with different numbers are never equal.
+    pub fn compare(self, a: &Row, b: &Row) -> Ordering {
+        let by = |(by, descending): (SortBy, bool)| {
+            let order = match by {
+                SortBy::Number => a.number.cmp(&b.number),
+                SortBy::ResolvedAt => a.resolved_at.cmp(&b.resolved_at),
+                SortBy::Urgency => a.urgency.cmp(&b.urgency),
+            };
+            if descending { order.reverse() } else { order }
+        };
+        by((self.by, self.descending))
+            .then_with(|| self.then.map_or(Ordering::Equal, by))
+            .then_with(|| by((SortBy::Number, self.descending)))
+    }
 }
 
 /// What is needed to merge lists: it orders an archived incident among open ones without reading it.

@@ -1,6 +1,5 @@
 //! Lists and counts over the index.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
@@ -82,7 +81,7 @@ impl<'a> Query<'a> {
         }
         match sort.by {
             SortBy::Number => self.by_number(None, sort.descending, max),
-            SortBy::Urgency => {
+            SortBy::Urgency if sort.then.is_none() => {
                 let order = if sort.descending {
                     [Urgency::Low, Urgency::High]
                 } else {
@@ -94,8 +93,8 @@ impl<'a> Query<'a> {
                 }
                 rows
             }
-            SortBy::ResolvedAt => {
-                let mut first = FirstRows::new(sort.descending, max);
+            SortBy::Urgency | SortBy::ResolvedAt => {
+                let mut first = FirstRows::new(sort, max);
                 self.visit(sort.descending, &mut |number, entry| {
                     first.offer(row(number, entry));
                     ControlFlow::Continue(())
@@ -159,42 +158,36 @@ fn row(number: IncidentNumber, entry: &Entry) -> Row {
     Row { number, urgency: entry.urgency, resolved_at: Timestamp::from_millis(entry.resolved_at) }
 }
 
-/// Keeps the first `max` of the offered rows by time of resolution.
+/// Keeps the first `max` of the offered rows.
 struct FirstRows {
     rows: Vec<Row>,
     max: usize,
-    descending: bool,
+    sort: Sort,
     /// Set once there are `max` rows: later ones are not needed.
     last: Option<Row>,
 }
 
 impl FirstRows {
-    fn new(descending: bool, max: usize) -> Self {
-        Self { rows: Vec::new(), max, descending, last: None }
-    }
-
-    fn order(descending: bool, a: &Row, b: &Row) -> Ordering {
-        let order = (a.resolved_at, a.number).cmp(&(b.resolved_at, b.number));
-        if descending { order.reverse() } else { order }
+    fn new(sort: Sort, max: usize) -> Self {
+        Self { rows: Vec::new(), max, sort, last: None }
     }
 
     fn offer(&mut self, row: Row) {
-        let descending = self.descending;
-        if self.last.is_some_and(|last| Self::order(descending, &last, &row).is_lt()) {
+        let sort = self.sort;
+        if self.last.is_some_and(|last| sort.compare(&last, &row).is_lt()) {
             return;
         }
         self.rows.push(row);
         if self.rows.len() >= self.max.saturating_mul(2) {
-            let (_, last, _) =
-                self.rows.select_nth_unstable_by(self.max - 1, |a, b| Self::order(descending, a, b));
+            let (_, last, _) = self.rows.select_nth_unstable_by(self.max - 1, |a, b| sort.compare(a, b));
             self.last = Some(*last);
             self.rows.truncate(self.max);
         }
     }
 
     fn finish(mut self) -> Vec<Row> {
-        let descending = self.descending;
-        self.rows.sort_unstable_by(|a, b| Self::order(descending, a, b));
+        let sort = self.sort;
+        self.rows.sort_unstable_by(|a, b| sort.compare(a, b));
         self.rows.truncate(self.max);
         self.rows
     }

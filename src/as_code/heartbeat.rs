@@ -4,6 +4,8 @@ use super::object::{ConfigObject, List};
 use super::reader::{Reader, path_of};
 use super::text::length;
 use super::{ConfigContext, Secrets};
+use crate::address;
+use crate::domain::cron::Cron;
 use crate::domain::desired::{Deletion, Desired, DesiredHeartbeat};
 use crate::domain::heartbeat::{Heartbeat, HeartbeatChange};
 use crate::domain::service::Service;
@@ -20,7 +22,9 @@ impl ConfigObject for Heartbeat {
         file::Heartbeat {
             name: self.name.to_string(),
             service: cx.name::<Service>(self.service),
-            period: length(self.period),
+            period: self.cron.is_none().then(|| length(self.period)),
+            cron: self.cron.as_ref().map(|it| it.expression.to_string()),
+            time_zone: self.cron.as_ref().map(|it| it.time_zone.to_string()),
             grace: Some(length(self.grace)),
             max_runtime: self.max_runtime.map(length),
             paused: Some(self.paused),
@@ -30,15 +34,20 @@ impl ConfigObject for Heartbeat {
 
     fn read(reader: &mut Reader<'_>, _: usize, heartbeat: &file::Heartbeat) {
         let path = path_of(Kind::Heartbeat, &heartbeat.name);
-        let period = reader.duration(&path, "period", Some(&heartbeat.period));
+        let period = reader.duration(&path, "period", heartbeat.period.as_ref());
+        let cron = reader.check(&path, cron_of(heartbeat.cron.as_deref(), heartbeat.time_zone.as_deref()));
+        if heartbeat.period.is_none() && heartbeat.cron.is_none() {
+            reader.report(&path, "it needs a `period` or a `cron`");
+        }
         let grace = reader.duration(&path, "grace", heartbeat.grace.as_ref());
         let max_runtime = reader.duration(&path, "max_runtime", heartbeat.max_runtime.as_ref());
         let key = reader.key(&path, heartbeat.key.as_deref());
-        let (Some(period), Some((key, drawn))) = (period, key) else { return };
+        let (Some(cron), Some((key, drawn))) = (cron, key) else { return };
         let change = HeartbeatChange {
             name: None,
-            period: Some(period),
-            grace: Some(grace.unwrap_or_else(|| Heartbeat::default_grace(period))),
+            period,
+            cron,
+            grace: Some(grace.unwrap_or_else(|| Heartbeat::default_grace(period.unwrap_or_default()))),
             max_runtime: Some(max_runtime),
             paused: heartbeat.paused,
         };
@@ -46,4 +55,17 @@ impl ConfigObject for Heartbeat {
         let desired = DesiredHeartbeat { name, service, key, drawn, change };
         reader.push(path, Desired::Heartbeat(Box::new(desired)));
     }
+}
+
+/// A cron expression with its time zone, which is UTC by default.
+///
+/// # Errors
+/// The time zone is unknown, or there is no expression for it.
+pub fn cron_of(expression: Option<&str>, zone: Option<&str>) -> Result<Option<Cron>, String> {
+    let Some(expression) = expression else {
+        return zone
+            .map_or(Ok(None), |_| Err("time_zone: it goes with `cron` only: leave it out".to_owned()));
+    };
+    let zone = address::time_zone(zone.unwrap_or("UTC")).map_err(|error| format!("time_zone: {error}"))?;
+    Ok(Some(Cron { expression: expression.trim().into(), time_zone: zone.into() }))
 }

@@ -8,6 +8,7 @@
 
 mod effect;
 mod event_rule;
+mod forward;
 mod heartbeat;
 mod integration;
 mod object;
@@ -37,12 +38,15 @@ use object::Section;
 
 pub use effect::{Effects, effects};
 pub use event_rule::replaced_fields;
+pub use forward::requested_forward;
+pub use heartbeat::cron_of;
 pub use integration::checked_setup;
 pub use object::Unmanaged;
 pub use plan::{changes, digest};
 pub use reader::DesiredConfig;
 
 use crate::domain::desired::Deletion;
+use crate::domain::forward::Forward;
 use crate::domain::heartbeat::Heartbeat;
 use crate::domain::id::{PriorityId, UserId};
 use crate::domain::incidents::state::State;
@@ -89,6 +93,7 @@ fn section(kind: Kind) -> Option<Section> {
         Kind::EventRule => event_rule::SECTION,
         Kind::Window => Section::of::<MaintenanceWindow>(),
         Kind::Webhook => Section::of::<WebhookSubscription>(),
+        Kind::Forward => Section::of::<Forward>(),
         Kind::Calendar | Kind::Feed | Kind::Token | Kind::Priority => return None,
     })
 }

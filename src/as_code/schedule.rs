@@ -25,6 +25,7 @@ impl ConfigObject for Schedule {
             users: layer.users.iter().map(|id| cx.email(*id)).collect(),
             rotation_start: zone.to_iso(layer.rotation_virtual_start),
             turn: length(layer.turn),
+            working_days: layer.working_days,
             start: Some(zone.to_iso(layer.start)),
             end: layer.end.map(|end| zone.to_iso(end)),
             restrictions: layer.restrictions.iter().map(restriction).collect(),
@@ -89,6 +90,7 @@ impl Reader<'_> {
             users,
             rotation_virtual_start: first?,
             turn: turn?,
+            working_days: layer.working_days,
             restrictions,
         })
     }

@@ -69,7 +69,7 @@ pub fn enum_names<T: Serialize + VariantArray>() -> String {
 /// # Errors
 /// No value has this name; the error lists those that exist.
 pub fn parse_enum<T: Serialize + VariantArray + Copy>(name: &str) -> Result<T, String> {
-    let found = T::VARIANTS.iter().copied().find(|value| enum_name(value) == name);
+    let found = T::VARIANTS.iter().copied().find(|value| enum_name(value).eq_ignore_ascii_case(name.trim()));
     found.ok_or_else(|| format!("`{name}` is not one of {}", enum_names::<T>()))
 }
 

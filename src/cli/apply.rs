@@ -21,6 +21,8 @@ pub(super) use files::Files;
 /// Checking and storing a large configuration takes the server some time.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(120);
 
+const PATH: &str = "/configuration";
+
 const EXAMPLES: &str = "\
 Examples:
   Show what would change, and for whom:
@@ -89,7 +91,7 @@ pub(super) async fn plan_and_apply(
     files: &Files,
     wish: ApplyOptions,
 ) -> anyhow::Result<Plan> {
-    let dry = submit(client, files, true, wish.prune, None).await?;
+    let dry = submit(client, PATH, files, true, wish.prune, None).await?;
     let now = session.now();
     if wish.dry_run || dry.changes.is_empty() {
         show(session, &dry, wish.dry_run, now)?;
@@ -102,7 +104,7 @@ pub(super) async fn plan_and_apply(
         }
         confirm(session, removed)?;
     }
-    let done = submit(client, files, false, wish.prune, Some(dry.digest.clone())).await?;
+    let done = submit(client, PATH, files, false, wish.prune, Some(dry.digest.clone())).await?;
     let shown_already = removed > 0 && !wish.yes && session.out.is_text();
     if shown_already {
         session.out.text(&plan::summary(&done, false))?;
@@ -110,6 +112,30 @@ pub(super) async fn plan_and_apply(
         show(session, &done, false, now)?;
     }
     Ok(done)
+}
+
+/// Applies what a command has put together. A dry run also prints it as lines for a file.
+pub(super) async fn apply_lines(
+    session: &mut Session,
+    client: &Client,
+    lines: Configuration,
+    dry_run: bool,
+) -> anyhow::Result<Exit> {
+    let path = if lines.is_on_call_only() { "/configuration/on_call" } else { PATH };
+    let files = Files::from_configuration(lines);
+    let plan = Plan { unnamed: Vec::new(), ..submit(client, path, &files, dry_run, false, None).await? };
+    show(session, &plan, dry_run, session.now())?;
+    if dry_run {
+        print_lines(session, &files.configuration)?;
+    }
+    Ok(Exit::Ok)
+}
+
+pub(super) fn print_lines(session: &mut Session, lines: &Configuration) -> anyhow::Result<()> {
+    if session.out.is_prose() {
+        session.out.text(&format!("\n# The same for `pd apply`:\n{}", super::export::toml_of(lines)?))?;
+    }
+    Ok(())
 }
 
 fn show(
@@ -145,6 +171,7 @@ fn confirm(session: &mut Session, removed: usize) -> anyhow::Result<()> {
 
 async fn submit(
     client: &Client,
+    path: &str,
     files: &Files,
     dry_run: bool,
     prune: bool,
@@ -153,7 +180,7 @@ async fn submit(
     let configuration: Configuration = files.configuration.clone();
     let body = serde_json::to_value(Apply { configuration, dry_run, prune, expect })?;
     // Safe to repeat: finished changes are skipped.
-    let request = Request { repeatable: true, ..Request::command(Method::POST, "/configuration", body) };
+    let request = Request { repeatable: true, ..Request::command(Method::POST, path, body) };
     let patient = client.with_timeouts(Timeouts { attempt: APPLY_TIMEOUT, total: APPLY_TIMEOUT });
     match patient.send(&request).await {
         Ok(answer) => Ok(answer.json::<One<Plan>>()?.0),

@@ -6,7 +6,7 @@ use toml_edit::{Array, DocumentMut, Formatted, InlineTable, Item, Table, Value};
 use super::error::{CliError, Exit};
 use super::output::{Format, escape_json, pretty};
 use super::session::Session;
-use crate::client::Request;
+use crate::client::{Client, Request};
 use crate::wire::configuration::{self, Configuration};
 use crate::wire::rest::envelope::One;
 
@@ -45,8 +45,7 @@ pub(super) struct Args {
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let answer: One<Configuration> = client.send(&Request::get("/configuration")).await?.json()?;
-    let configuration = only(answer.0, &args.only)?;
+    let configuration = only(current(&client).await?, &args.only)?;
     let value = serde_json::to_value(&configuration)?;
     session.out.restrict_file();
     if !session.out.is_unchanged() {
@@ -64,6 +63,10 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     };
     session.out.raw(format!("{}\n", text.trim_end()).as_bytes())?;
     Ok(Exit::Ok)
+}
+
+pub(super) async fn current(client: &Client) -> anyhow::Result<Configuration> {
+    Ok(client.send(&Request::get("/configuration")).await?.json::<One<Configuration>>()?.0)
 }
 
 /// The kinds that files hold, by their names there.
@@ -88,7 +91,7 @@ fn only(all: Configuration, kinds: &[String]) -> anyhow::Result<Configuration> {
 }
 
 /// Formats the file as if written by hand: short items are on one line.
-fn toml_of(configuration: &Configuration) -> anyhow::Result<String> {
+pub(super) fn toml_of(configuration: &Configuration) -> anyhow::Result<String> {
     let mut document: DocumentMut = toml::to_string(configuration)?.parse()?;
     tidy(document.as_table_mut());
     ControlEscaper.visit_document_mut(&mut document);

@@ -11,6 +11,7 @@ use super::lookup;
 use super::object::{Object, Removal, takes};
 use super::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use super::session::Session;
+use super::time_args::ZoneArgs;
 use super::time_args::length;
 use super::view::{field, summary, text, time_cell};
 use crate::client::{Request, incidents};
@@ -20,6 +21,7 @@ const CREATE_EXAMPLES: &str = "\
 Examples:
   $ pd heartbeat create 'nightly backup' --service database --period 1d --grace 2h --max-runtime 1h
   $ pd heartbeat create collector --service monitoring --period 1m -q
+  $ pd heartbeat create export --service shop --cron '0 6-23 * * *' --zone Europe/Berlin
 
 In a crontab; the command's streams and exit code stay as they are:
   0 3 * * *  pd exec --heartbeat KEY -- /usr/local/bin/backup
@@ -54,9 +56,14 @@ struct Create {
     #[arg(long, value_name = "SERVICE")]
     service: String,
     /// Time between two pings
-    #[arg(long, value_name = "DURATION", value_parser = length)]
-    period: Duration,
-    /// How late a ping may be [default: a tenth of the period, at least a minute]
+    #[arg(long, value_name = "DURATION", value_parser = length, required_unless_present = "cron", conflicts_with_all = ["cron", "zone"])]
+    period: Option<Duration>,
+    /// When its job runs, as in a crontab, instead of a period
+    #[arg(long, value_name = "EXPRESSION")]
+    cron: Option<String>,
+    #[command(flatten)]
+    zone: ZoneArgs,
+    /// How late a ping may be [default: a tenth of the period, at least a minute; with --cron 5 minutes]
     #[arg(long, value_name = "DURATION", value_parser = length)]
     grace: Option<Duration>,
     /// Maximum time between `start` and the end [default: unlimited]
@@ -92,7 +99,7 @@ const COLUMNS: [Column; 8] = [
     column("LAST PING", |it, at| time_cell(&it["last_ping"]["at"], at)),
     column("DUE", |it, at| time_cell(&it["due_at"], at)),
     column("SERVICE", |it, _| summary(&it["service"])),
-    wide("PERIOD", |it, _| Cell::new(seconds(&it["period"]))),
+    wide("PERIOD", |it, _| it["cron"].as_str().map_or_else(|| Cell::new(seconds(&it["period"])), Cell::new)),
     wide("ID", |it, _| field(it, "id")),
     Column { shrinks: true, ..wide("URL", |it, _| field(it, "url")) },
 ];
@@ -130,8 +137,11 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let what = format!("create the heartbeat {}", escape(&args.name));
     heartbeat.insert("name".to_owned(), args.name.into());
     heartbeat.insert("service".to_owned(), lookup::reference(Kind::Service, service));
-    heartbeat.insert("period".to_owned(), args.period.as_secs().into());
-    for (name, time) in [("grace", args.grace), ("max_runtime", args.max_runtime)] {
+    if let Some(cron) = args.cron {
+        heartbeat.insert("cron".to_owned(), cron.into());
+        heartbeat.insert("time_zone".to_owned(), args.zone.clock(session.now())?.zone_name()?.into());
+    }
+    for (name, time) in [("period", args.period), ("grace", args.grace), ("max_runtime", args.max_runtime)] {
         if let Some(time) = time {
             heartbeat.insert(name.to_owned(), time.as_secs().into());
         }

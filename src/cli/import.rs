@@ -1,34 +1,36 @@
-//! `pd import`: imports an account from PagerDuty or another `pd`.
+//! `pd import`: imports an account from PagerDuty, Opsgenie, Grafana OnCall or another `pd`.
 
-use std::collections::BTreeMap;
-use std::fs::{OpenOptions, Permissions};
-use std::io::Write as _;
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
-use std::path::{Path, PathBuf};
+mod files;
+mod overrides;
+mod proof;
+
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use http::Method;
-use serde_json::{Value, json};
 use url::Url;
 
 use super::apply::{self, ApplyOptions, Files};
 use super::error::{CliError, Exit};
 use super::input::file_or_stdin;
-use super::lookup;
-use super::output::{Bar, Tone, escape};
+use super::output::{Tone, escape};
 use super::session::{Session, env};
-use super::view::{items, text};
-use crate::client::pagerduty::{ImportedOverride, fetch, translate};
-use crate::client::{Client, Request, Secret, Target, Timeouts, contexts, pages};
+use super::view::count_of;
+use crate::client::import::TranslatedAccount;
+use crate::client::saved::SavedResponses;
+use crate::client::{
+    self, Client, Secret, ServerKind, Target, Timeouts, contexts, grafana_oncall, opsgenie, pagerduty,
+};
 use crate::domain::time::Timestamp;
-use crate::kind::Kind;
 
 /// `total` bounds how long the source's rate limit is waited out.
-const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(30), total: Duration::from_secs(300) };
-const PAGERDUTY_API: &str = "https://api.pagerduty.com";
+const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(30), total: Duration::from_secs(330) };
 
-/// Import a PagerDuty account
+/// Import from PagerDuty, Opsgenie or Grafana OnCall
+///
+/// The source is only read. What cannot be imported is listed, and the next 90 days of shifts are compared. An import may
+/// be repeated, and one that was interrupted goes on where it was.
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
     #[command(subcommand)]
@@ -38,6 +40,8 @@ pub(super) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     Pagerduty(Pagerduty),
+    Opsgenie(Opsgenie),
+    GrafanaOncall(GrafanaOncall),
 }
 
 const EXAMPLES: &str = "\
@@ -63,86 +67,254 @@ Examples:
 #[command(after_long_help = EXAMPLES)]
 struct Pagerduty {
     /// URL of the API to read from
-    #[arg(long, value_name = "URL", default_value = PAGERDUTY_API, value_parser = contexts::url)]
+    #[arg(long, value_name = "URL", default_value = "https://api.pagerduty.com", value_parser = contexts::url)]
     from: Url,
-    /// File with the source's API key, instead of the variable PAGERDUTY_TOKEN
+    #[command(flatten)]
+    options: Options,
+}
+
+const OPSGENIE_EXAMPLES: &str = "\
+Examples:
+  $ pd import opsgenie --from-token-file key.txt --dry-run
+  $ pd import opsgenie --from-token-file key.txt --keys integrations.txt
+  $ pd import opsgenie --from https://api.eu.opsgenie.com --from-token-file key.txt --to oncall
+  $ pd import opsgenie --from-token-file key.txt --to terraform";
+
+/// Import an account from Opsgenie
+///
+/// Do it before the account is moved to Jira or ends: it cannot be read afterwards. The key needs read and configuration
+/// access.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = OPSGENIE_EXAMPLES)]
+struct Opsgenie {
+    /// URL of the API to read from
+    #[arg(long, value_name = "URL", default_value = "https://api.opsgenie.com", value_parser = contexts::url)]
+    from: Url,
+    /// Keys of the integrations, which the API does not give: lines of NAME = KEY, or Terraform's state
+    #[arg(long, value_name = "FILE")]
+    keys: Option<PathBuf>,
+    #[command(flatten)]
+    options: Options,
+}
+
+const GRAFANA_EXAMPLES: &str = "\
+Examples:
+  $ pd import grafana-oncall --from https://oncall.example.org --from-token-file key.txt --dry-run
+  $ pd import grafana-oncall --from http://engine:8080 --from-token-file key.txt --database oncall.db";
+
+/// Import an instance of Grafana OnCall
+///
+/// Needs an administrator's token of OnCall. Senders keep their paths, and change only the host.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = GRAFANA_EXAMPLES)]
+struct GrafanaOncall {
+    /// URL of OnCall's engine
+    #[arg(long, value_name = "URL", value_parser = contexts::url)]
+    from: Url,
+    /// Its SQLite database, for what the API does not give: telephone numbers, names, periods of heartbeats
+    #[arg(long, value_name = "FILE")]
+    database: Option<PathBuf>,
+    #[command(flatten)]
+    options: Options,
+}
+
+#[derive(Debug, clap::Args)]
+struct Options {
+    /// File with the source's API key, instead of PAGERDUTY_TOKEN, OPSGENIE_TOKEN or GRAFANA_ONCALL_TOKEN
     #[arg(long, value_name = "FILE")]
     from_token_file: Option<PathBuf>,
     /// Show changes without making them
-    #[arg(long)]
+    #[arg(long, group = "mode")]
     dry_run: bool,
-    /// Save a file for `pd apply` instead of applying
-    #[arg(long, value_name = "FILE", conflicts_with = "dry_run")]
+    /// Save one JSON file for `pd apply` instead of applying
+    #[arg(long, value_name = "FILE", group = "mode")]
     save: Option<PathBuf>,
+    /// Write files for `pd apply` instead of applying; a directory called `terraform` gets Terraform
+    #[arg(long, value_name = "DIR", group = "mode")]
+    to: Option<PathBuf>,
+    /// After the files were applied: only add the overrides, and compare the shifts
+    #[arg(long, group = "mode")]
+    finish: bool,
 }
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let Command::Pagerduty(args) = args.command;
-    let token = source_token(args.from_token_file.as_ref())?;
-    let from = Target {
-        context: None,
-        urls: vec![args.from],
-        token: Some(token),
-        routing_key: None,
-        from: None,
-        server: None,
-    };
-    let source = session.client_with(from, TIMEOUTS)?;
-    let bar = session.out.progress();
-    let now = session.now();
-    let account = fetch(&source, now, |what, done, total| bar.show(what, done, total)).await?;
-    drop(bar);
-    let translated = translate(&account, now);
-    if let Some(path) = &args.save {
-        let text = serde_json::to_string_pretty(&translated.configuration)?;
-        save_private(path, &(text + "\n")).with_context(|| format!("cannot write {}", path.display()))?;
-        print_skipped(session, &translated.skipped);
-        if !translated.overrides.is_empty() {
+    match args.command {
+        Command::Pagerduty(Pagerduty { from, options }) => {
+            import(
+                session,
+                options.source(from, None, "PAGERDUTY_TOKEN")?,
+                options,
+                async |source, now, progress| {
+                    Ok(pagerduty::translate(&pagerduty::fetch(source, now, progress).await?, now))
+                },
+            )
+            .await
+        }
+        Command::Opsgenie(Opsgenie { from, keys, options }) => {
+            let keys =
+                opsgenie::Keys::parse(&keys.as_deref().map(file_or_stdin).transpose()?.unwrap_or_default());
+            let keys = keys.map_err(|why| {
+                CliError::usage(format!("--keys: {why}"), "write one NAME = KEY on each line")
+            })?;
+            import(
+                session,
+                options.source(from, Some(ServerKind::Opsgenie), "OPSGENIE_TOKEN")?,
+                options,
+                async |source, now, progress| {
+                    Ok(opsgenie::translate(&opsgenie::fetch(source, now, progress).await?, &keys, now))
+                },
+            )
+            .await
+        }
+        Command::GrafanaOncall(GrafanaOncall { from, database, options }) => {
+            let unreadable = |error| {
+                CliError::usage(format!("--database: {error}"), "name OnCall's SQLite file, mostly oncall.db")
+            };
+            let database = database
+                .as_deref()
+                .map(grafana_oncall::Database::read)
+                .transpose()
+                .map_err(unreadable)?
+                .unwrap_or_default();
+            import(
+                session,
+                options.source(from, Some(ServerKind::GrafanaOncall), "GRAFANA_ONCALL_TOKEN")?,
+                options,
+                async |source, now, progress| {
+                    Ok(grafana_oncall::translate(
+                        &grafana_oncall::fetch(source, now, progress).await?,
+                        &database,
+                        now,
+                    ))
+                },
+            )
+            .await
+        }
+    }
+}
+
+impl Options {
+    fn source(&self, url: Url, server: Option<ServerKind>, variable: &str) -> anyhow::Result<Target> {
+        let token = self.from_token_file.as_deref().map(file_or_stdin).transpose()?.or_else(|| env(variable));
+        let hint = format!("put it into a file and name that with --from-token-file, or set {variable}");
+        let token = token.ok_or_else(|| CliError::usage("the source's API key is missing", hint))?;
+        Ok(Target {
+            context: None,
+            urls: vec![url],
+            token: Some(Secret::new(&token)),
+            routing_key: None,
+            from: None,
+            server,
+        })
+    }
+}
+
+async fn import(
+    session: &mut Session,
+    from: Target,
+    options: Options,
+    read: impl AsyncFnOnce(
+        &Client,
+        Timestamp,
+        &dyn Fn(&'static str, u64, u64),
+    ) -> Result<TranslatedAccount, client::Error>,
+) -> anyhow::Result<Exit> {
+    options.to.as_deref().map(files::check_empty).transpose()?;
+    // Without a directory for them the import works all the same, but cannot be continued.
+    let saved = session
+        .directories()
+        .ok()
+        .and_then(|dirs| SavedResponses::open(&dirs.state.join("import"), &from, session.now()).ok())
+        .map(Arc::new);
+    let (mut source, mut began) = (
+        session.client_with(
+            from,
+            Timeouts { total: session.global.retry.unwrap_or(TIMEOUTS.total), ..TIMEOUTS },
+        )?,
+        session.now().whole_second(),
+    );
+    if let Some(saved) = &saved {
+        (source, began) = (source.with_saved(Arc::clone(saved)), saved.began);
+        if saved.found > 0 {
             session.out.note(&format!(
-                "{} overrides are not in the file: files do not hold them",
-                translated.overrides.len()
+                "going on with the import of {}, which has read {}",
+                began.to_iso(),
+                count_of(saved.found, "response")
             ));
         }
-        return Ok(Exit::Ok);
     }
-    let client = session.client().await?;
-    let files = Files::from_configuration(translated.configuration);
-    apply::plan_and_apply(
-        session,
-        &client,
-        &files,
-        ApplyOptions { dry_run: args.dry_run, prune: false, yes: false },
-    )
-    .await?;
-    let mut left = translated.skipped;
-    let covers = if args.dry_run { Vec::new() } else { translated.overrides };
     let bar = session.out.progress();
-    let (made, there) = import_overrides(&client, &covers, &mut left, &bar).await?;
+    let account = read(&source, began, &|what, done, total| bar.show(what, done, total)).await;
     drop(bar);
-    if made + there > 0 {
-        session.out.note(&format!("{made} overrides created, {there} already existed"));
+    let result = match account {
+        Ok(account) if options.save.is_some() || options.to.is_some() => save(session, account, &options),
+        Ok(account) => apply(session, account, &options, began).await,
+        Err(error) => Err(error.into()),
+    };
+    let is_interrupted =
+        result.as_ref().is_err_and(|error| error.downcast_ref().is_some_and(client::Error::is_unavailable));
+    match saved {
+        Some(_) if is_interrupted => session.out.note("the same command goes on where this one was"),
+        Some(saved) => saved.remove().context("cannot remove the saved responses")?,
+        None => {}
     }
-    print_skipped(session, &left);
-    Ok(if left.is_empty() { Exit::Ok } else { Exit::PartlyDone })
+    result
 }
 
-/// Writes the file with mode 0600, even if it exists: it holds contact data and routing keys.
-fn save_private(path: &Path, text: &str) -> std::io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    if file.metadata()?.is_file() {
-        file.set_permissions(Permissions::from_mode(0o600))?;
+fn save(session: &mut Session, account: TranslatedAccount, options: &Options) -> anyhow::Result<Exit> {
+    print_skipped(session, &account.skipped);
+    if let Some(path) = &options.save {
+        let text = serde_json::to_string_pretty(&account.configuration)? + "\n";
+        files::save_private(path, &text).with_context(|| format!("cannot write {}", path.display()))?;
     }
-    file.write_all(text.as_bytes())
+    if !account.overrides.is_empty() {
+        session.out.note(&format!(
+            "{} overrides are not in the file: files do not hold them",
+            account.overrides.len()
+        ));
+    }
+    if let Some(folder) = &options.to {
+        let commands = escape(&files::write(folder, account.configuration)?);
+        session
+            .out
+            .note(&format!("written; next: {commands}, then this import with --finish instead of --to"));
+    }
+    Ok(Exit::Ok)
 }
 
-fn source_token(file: Option<&PathBuf>) -> anyhow::Result<Secret> {
-    if let Some(path) = file {
-        return Ok(Secret::new(&file_or_stdin(path)?));
+async fn apply(
+    session: &mut Session,
+    mut account: TranslatedAccount,
+    options: &Options,
+    read_at: Timestamp,
+) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    if !options.finish {
+        let mut configuration = std::mem::take(&mut account.configuration);
+        if let Some(imported) = &mut configuration.event_rules {
+            // A list of rules is replaced as a whole, and those that were made here must stay.
+            let mut rules = super::export::current(&client).await?.event_rules.unwrap_or_default();
+            rules.retain(|own| imported.iter().all(|it| it.name != own.name));
+            imported.splice(..0, rules);
+        }
+        let wish = ApplyOptions { dry_run: options.dry_run, prune: false, yes: false };
+        apply::plan_and_apply(session, &client, &Files::from_configuration(configuration), wish).await?;
     }
-    let hint = "put it into a file and name that with --from-token-file, or set PAGERDUTY_TOKEN";
-    env("PAGERDUTY_TOKEN")
-        .map(|it| Secret::new(&it))
-        .ok_or_else(|| CliError::usage("the source's API key is missing", hint).into())
+    if !options.dry_run {
+        let (made, there) = overrides::import_overrides(
+            &client,
+            &account.overrides,
+            &mut account.skipped,
+            &session.out.progress(),
+        )
+        .await?;
+        if made + there > 0 {
+            session.out.note(&format!("{made} overrides created, {there} already existed"));
+        }
+    }
+    print_skipped(session, &account.skipped);
+    let is_equal = options.dry_run || proof::prove(session, &client, &account, read_at).await?;
+    Ok(if is_equal && account.skipped.is_empty() { Exit::Ok } else { Exit::PartlyDone })
 }
 
 fn print_skipped(session: &mut Session, lines: &[String]) {
@@ -153,55 +325,4 @@ fn print_skipped(session: &mut Session, lines: &[String]) {
     for line in lines {
         session.out.note(&format!("  {}", escape(line)));
     }
-}
-
-/// Creates missing overrides. Returns how many it created, and how many existed.
-async fn import_overrides(
-    client: &Client,
-    covers: &[ImportedOverride],
-    left: &mut Vec<String>,
-    bar: &Bar,
-) -> anyhow::Result<(usize, usize)> {
-    if covers.is_empty() {
-        return Ok((0, 0));
-    }
-    let schedules = ids_by_field(client, Kind::Schedule, "name").await?;
-    let users = ids_by_field(client, Kind::User, "email").await?;
-    let (mut made, mut there) = (0, 0);
-    for (done, cover) in covers.iter().enumerate() {
-        bar.show("overrides", done as u64, covers.len() as u64);
-        let ids = (schedules.get(&cover.schedule.to_lowercase()), users.get(&cover.user.to_lowercase()));
-        let (Some(schedule), Some(user)) = ids else {
-            left.push(format!("an override of schedule `{}` for {}", cover.schedule, cover.user));
-            continue;
-        };
-        let path = format!("/schedules/{schedule}/overrides");
-        let range = Request::get(&path).with("since", &cover.start).with("until", &cover.end);
-        let known: Value = client.send(&range.with("overflow", "true")).await?.json()?;
-        let end = Timestamp::parse(&cover.end);
-        let same = |it: &Value| text(&it["user"]["id"]) == user && Timestamp::parse(text(&it["end"])) == end;
-        if items(&known["overrides"]).any(same) {
-            there += 1;
-            continue;
-        }
-        let reference = lookup::reference(Kind::User, user.as_str());
-        let one = json!({"start": cover.start, "end": cover.end, "user": reference});
-        let body = json!({ "overrides": [one] });
-        let answer: Value = client.send(&Request::command(Method::POST, path, body)).await?.json()?;
-        match items(&answer).find(|it| it["status"].as_u64().is_some_and(|status| status >= 400)) {
-            Some(it) => {
-                let why = items(&it["errors"]).map(text).collect::<Vec<_>>().join(", ");
-                left.push(format!("an override of schedule `{}`: {why}", cover.schedule));
-            }
-            None => made += 1,
-        }
-    }
-    Ok((made, there))
-}
-
-/// The ids of all objects of a kind by the lowercase value of `field`.
-async fn ids_by_field(client: &Client, kind: Kind, field: &str) -> anyhow::Result<BTreeMap<String, String>> {
-    let plural = kind.names().plural;
-    let all = pages::all(client, &Request::get(format!("/{plural}")), plural).await?;
-    Ok(all.iter().map(|it| (text(&it[field]).to_lowercase(), text(&it["id"]).to_owned())).collect())
 }

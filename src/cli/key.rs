@@ -50,6 +50,9 @@ struct Create {
     /// Allow reading only
     #[arg(long)]
     read: bool,
+    /// For an AI agent: it reads only, and texts of senders are marked as foreign
+    #[arg(long, conflicts_with_all = ["read", "role"])]
+    agent: bool,
     /// Maximum role
     #[arg(long, value_name = "ROLE")]
     #[arg(value_parser = ["owner", "admin", "user", "limited_user", "observer", "read_only_user", "restricted_access"])]
@@ -140,7 +143,9 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     if let Some(user) = &args.user {
         token["user"] = lookup::reference(Kind::User, lookup::id(&client, Kind::User, user).await?);
     }
-    if args.read {
+    if args.agent {
+        token["scope"] = "agent".into();
+    } else if args.read {
         token["scope"] = "read".into();
     }
     if let Some(role) = args.role {

@@ -177,7 +177,7 @@ fn is_id(name: &str) -> bool {
     name.len() == 7 && name.starts_with('P') && name.chars().all(plain)
 }
 
-fn match_name<'v>(kind: Kind, found: &'v [Value], name: &str) -> Result<&'v Value, CliError> {
+pub(super) fn match_name<'v>(kind: Kind, found: &'v [Value], name: &str) -> Result<&'v Value, CliError> {
     let list = list_command(kind);
     match names::find(found, name) {
         NameMatch::Exact(it) | NameMatch::Partial(it) => Ok(it),
@@ -200,6 +200,58 @@ fn match_name<'v>(kind: Kind, found: &'v [Value], name: &str) -> Result<&'v Valu
             Err(CliError::not_found(format!("no {label} is called `{}`", escape(name)), hint))
         }
     }
+}
+
+/// Refuses to create what exists: applying it would replace it.
+pub(super) async fn check_new(client: &Client, kind: Kind, name: &str) -> anyhow::Result<()> {
+    if exists(client, kind, name).await? {
+        let message = format!("the {} `{}` exists already", kind.names().label, escape(name));
+        return Err(CliError::usage(
+            message,
+            "choose another name, or change it with `pd export` and `pd apply`",
+        )
+        .into());
+    }
+    Ok(())
+}
+
+pub(super) async fn exists(client: &Client, kind: Kind, name: &str) -> anyhow::Result<bool> {
+    let (field, name) = (file_field(kind), name.trim().to_lowercase());
+    Ok(fetch_all(client, kind).await?.iter().any(|it| text(&it[field]).to_lowercase() == name))
+}
+
+/// What files call these objects.
+pub(super) async fn file_names(client: &Client, kind: Kind, names: &[String]) -> anyhow::Result<Vec<String>> {
+    let names: Vec<_> = names.iter().filter(|name| !name.trim().is_empty()).cloned().collect();
+    Ok(find_all(client, kind, &names)
+        .await?
+        .iter()
+        .map(|it| text(&it[file_field(kind)]).to_owned())
+        .collect())
+}
+
+fn file_field(kind: Kind) -> &'static str {
+    if kind == Kind::User { "email" } else { "name" }
+}
+
+/// Finds a schedule or a user. `schedule/NAME` and `user/NAME` say which; else a complete name wins over a part of one.
+pub(super) async fn find_target(client: &Client, name: &str) -> anyhow::Result<(Kind, Value)> {
+    let mut found = Vec::new();
+    for kind in [Kind::Schedule, Kind::User] {
+        if strip_kind(kind, name) != name.trim() || (kind == Kind::User && name == "me") {
+            return Ok((kind, find(client, kind, name).await?));
+        }
+        found.extend(fetch_all(client, kind).await?);
+    }
+    if names::find(&found, name) == NameMatch::NoMatch {
+        return Err(CliError::not_found(
+            format!("no schedule or user is called `{}`", escape(name)),
+            "`pd schedule list` and `pd user list` show them all",
+        )
+        .into());
+    }
+    let it = match_name(Kind::Schedule, &found, name)?;
+    Ok((if it["email"].is_string() { Kind::User } else { Kind::Schedule }, it.clone()))
 }
 
 #[cfg(test)]

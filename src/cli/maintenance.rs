@@ -106,7 +106,7 @@ enum Command {
     Delete(Removal),
 }
 
-fn day(text: &str) -> Result<u8, String> {
+pub(super) fn day(text: &str) -> Result<u8, String> {
     let days = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
     let found = days.iter().position(|day| text.to_ascii_lowercase().starts_with(day));
     found

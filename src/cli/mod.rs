@@ -30,6 +30,7 @@ mod explain;
 mod export;
 mod feed;
 mod follow;
+mod forward;
 mod gantt;
 mod global;
 mod heartbeat;
@@ -61,6 +62,7 @@ mod pick;
 mod policy;
 mod recover;
 mod references;
+mod report;
 mod resolve;
 mod responder;
 mod restore;
@@ -70,6 +72,7 @@ mod schedule;
 mod serve;
 mod service;
 mod session;
+mod setup;
 mod show;
 mod simulate;
 mod snooze;
@@ -181,6 +184,7 @@ enum Command {
     Calendar(calendar::Args),
     Feed(feed::Args),
     Check(check::Args),
+    Report(report::Args),
     Service(service::Args),
     Rule(rule::Args),
     Maintenance(maintenance::Args),
@@ -192,8 +196,10 @@ enum Command {
     Heartbeat(heartbeat::Args),
     Exec(exec::Args),
     Webhook(webhook::Args),
+    Forward(forward::Args),
     Apply(apply::Args),
     Export(export::Args),
+    Setup(setup::Args),
     Import(import::Args),
     Audit(audit::Args),
     Key(key::Args),
@@ -363,6 +369,10 @@ impl Command {
             Self::Exec(args) => exec::run(session, args),
             Self::Channel(args) => session.run_command(team_channel::run, args),
             Self::Webhook(args) => session.run_command(webhook::run, args),
+            Self::Forward(args) => session.run_command(forward::run, args),
+            Self::Report(args) => session.run_command(report::run, args),
+            // Without a handler, Ctrl-C also ends it while it waits for an answer.
+            Self::Setup(args) => session.run_async(async |session| setup::run(session, args).await),
             Self::Apply(args) => session.run_command(apply::run, args),
             Self::Export(args) => session.run_command(export::run, args),
             Self::Import(args) => session.with_private_files().run_command(import::run, args),

@@ -1,5 +1,7 @@
 //! `pd override`: schedule overrides.
 
+mod swap;
+
 use std::time::Duration;
 
 use http::Method;
@@ -29,6 +31,7 @@ pub(super) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     Create(Create),
+    Swap(swap::Swap),
     List(List),
     Delete(Delete),
 }
@@ -133,6 +136,7 @@ const COLUMNS: [Column; 4] = [
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         Command::Create(args) => create(session, args).await,
+        Command::Swap(args) => swap::run(session, args).await,
         Command::List(args) => list(session, args).await,
         Command::Delete(args) => delete(session, args).await,
     }

@@ -1,14 +1,20 @@
 //! `pd policy`: escalation policies, level by level.
 
+use std::time::Duration;
+
 use serde_json::Value;
 
+use super::dry_run::DryRun;
 use super::error::Exit;
 use super::object::{Deletion, Name, NamePart, Object, head, takes};
 use super::output::{Cell, Column, TimeFormat, column, escape, shrinking, wide};
 use super::references::BY_SERVICES;
 use super::session::Session;
 use super::view::{field, items, labelled, names, text};
+use super::{apply, lookup, time_args};
+use crate::client::import::layers::length;
 use crate::kind::Kind;
+use crate::wire::configuration::{Configuration, Level, Policy, Target};
 
 /// Manage escalation policies
 #[derive(Debug, clap::Args)]
@@ -34,8 +40,36 @@ Examples:
 
   $ pd policy delete old --confirm old";
 
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  Whoever is on call, then Ann and Bob together:
+  $ pd policy create ops primary ann,bob --wait 10m --repeat 2";
+
+/// Create an escalation policy
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    /// Name
+    name: String,
+    /// The levels in order; each has schedules or users, with commas
+    #[arg(value_name = "SCHEDULE", required = true)]
+    levels: Vec<String>,
+    /// How long each level has to acknowledge
+    #[arg(long, value_name = "DURATION", value_parser = time_args::length, default_value = "15m")]
+    wait: Duration,
+    /// How often all levels are repeated
+    #[arg(long, value_name = "NUMBER", default_value_t = 1)]
+    repeat: u8,
+    /// Team that owns it
+    #[arg(long, value_name = "TEAM")]
+    team: Vec<String>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
 #[derive(Debug, clap::Subcommand)]
 enum Command {
+    Create(Create),
     /// List escalation policies
     #[command(after_long_help = LIST_EXAMPLES)]
     List(NamePart),
@@ -61,6 +95,7 @@ const POLICIES: Object =
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::Create(args) => create(session, args).await,
         Command::List(args) => POLICIES.list(session, args).await,
         Command::Show(args) => POLICIES.show(session, &args).await,
         Command::Delete(args) => POLICIES.delete(session, &args).await,
@@ -93,4 +128,29 @@ fn describe(policy: &Value, _: &TimeFormat) -> String {
 fn target_name(target: &Value) -> String {
     let name = escape(target["summary"].as_str().unwrap_or_else(|| text(&target["id"])));
     if text(&target["type"]).starts_with("schedule") { format!("schedule {name}") } else { name }
+}
+
+async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    lookup::check_new(&client, Kind::Policy, &args.name).await?;
+    let teams = Some(lookup::file_names(&client, Kind::Team, &args.team).await?).filter(|it| !it.is_empty());
+    let mut policy = Policy { name: args.name, num_loops: args.repeat, teams, ..Policy::default() };
+    for names in &args.levels {
+        let mut level = Level { delay: length(args.wait.as_secs()), ..Level::default() };
+        for name in names.split(',') {
+            let (kind, it) = lookup::find_target(&client, name).await?;
+            level.targets.push(Target {
+                user: it["email"].as_str().map(str::to_owned),
+                schedule: (kind == Kind::Schedule).then(|| text(&it["name"]).to_owned()),
+            });
+        }
+        policy.levels.push(level);
+    }
+    apply::apply_lines(
+        session,
+        &client,
+        Configuration { escalation_policies: Some(vec![policy]), ..Configuration::default() },
+        args.dry.is_set(),
+    )
+    .await
 }

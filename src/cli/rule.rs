@@ -11,7 +11,9 @@ use super::error::{CliError, Exit};
 use super::input::file_or_stdin;
 use super::lookup;
 use super::output::{Cell, Column, column, shrinking, wide};
+use super::report::{self, Period, figure};
 use super::session::Session;
+use super::view::time_cell;
 use super::view::{field, text};
 use crate::client::{Client, Request};
 use crate::kind::Kind;
@@ -60,7 +62,15 @@ pub(super) struct Args {
 enum Command {
     List(List),
     Add(Box<Add>),
-    Remove(Remove),
+    Try(Box<Try>),
+    /// Let a rule count that is in shadow or disabled
+    #[command(after_long_help = "Examples:\n  $ pd rule enable 'test machines'")]
+    Enable(Named),
+    /// Remove a rule
+    #[command(
+        after_long_help = "Examples:\n  $ pd rule remove 'test machines'\n  $ pd rule remove flapping --service network"
+    )]
+    Remove(Named),
     Set(Set),
 }
 
@@ -88,12 +98,23 @@ struct Add {
     name: String,
     #[command(flatten)]
     of: RuleScope,
-    /// Condition [default: always]
-    #[arg(long = "if", value_name = "CONDITION")]
-    condition: Option<String>,
     /// Add it at the beginning of the list
     #[arg(long)]
     first: bool,
+    /// Only record what it would do, until `pd rule enable`
+    #[arg(long)]
+    shadow: bool,
+    #[command(flatten)]
+    rule: RuleArgs,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+#[derive(Debug, clap::Args)]
+struct RuleArgs {
+    /// Condition [default: always]
+    #[arg(long = "if", value_name = "CONDITION")]
+    condition: Option<String>,
     /// Skip the rules after it if it applies
     #[arg(long)]
     stop: bool,
@@ -121,16 +142,41 @@ struct Add {
     /// Add a note to the incident
     #[arg(long, value_name = "TEMPLATE")]
     note: Option<String>,
-    #[command(flatten)]
-    dry: DryRun,
 }
 
-/// Remove a rule
+const TRY_EXAMPLES: &str = "\
+Examples:
+  $ pd rule try --if \"source is matching('test-*')\" --drop
+  $ pd rule try 'flapping links' --service network --since 7d";
+
+/// Run a rule over past alerts, and change nothing
+///
+/// It sees the first event of each alert. Events that were dropped are not stored.
 #[derive(Debug, clap::Args)]
-#[command(
-    after_long_help = "Examples:\n  $ pd rule remove 'test machines'\n  $ pd rule remove flapping --service network"
-)]
-struct Remove {
+#[command(after_long_help = TRY_EXAMPLES)]
+struct Try {
+    /// A rule of the list, instead of one given by options
+    #[arg(value_name = "RULE", conflicts_with = "RuleArgs", required_unless_present = "RuleArgs")]
+    name: Option<String>,
+    #[command(flatten)]
+    of: RuleScope,
+    #[command(flatten)]
+    rule: RuleArgs,
+    #[command(flatten)]
+    period: Period,
+}
+
+const TRIAL: [Column; 6] = [
+    column("INCIDENT", |it, _| figure(it, "incident_number")),
+    column("OPENED", |it, at| time_cell(&it["created_at"], at)),
+    shrinking("SERVICE", |it, _| field(it, "service")),
+    shrinking("ALERT", |it, _| field(it, "alert")),
+    column("EVENTS", |it, _| figure(it, "events")),
+    shrinking("EFFECT", |it, _| field(it, "effect")),
+];
+
+#[derive(Debug, clap::Args)]
+struct Named {
     /// Its name
     #[arg(value_name = "RULE")]
     name: String,
@@ -197,6 +243,12 @@ fn actions(rule: &Value) -> String {
     if rule["stop"] == true {
         said.push("stop".to_owned());
     }
+    if rule["shadow"] == true {
+        said.push(format!(
+            "in shadow (matched: {})",
+            rule["counts"]["shadowed"].as_u64().unwrap_or_default()
+        ));
+    }
     said.join(", ")
 }
 
@@ -213,10 +265,24 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             let mut rules = request_rules(&client, &Request::get(&path)).await?;
             let dry = add.dry;
             let at = if add.first { 0 } else { rules.len() };
-            rules.insert(at, build_rule(&client, *add).await?);
+            rules.insert(at, build_rule(&client, &add.name, add.rule).await?);
+            if add.shadow {
+                rules[at]["shadow"] = true.into();
+            }
             replace_rules(session, &client, &path, rules, dry).await
         }
-        Command::Remove(Remove { name, of, dry }) => {
+        Command::Try(args) => try_rule(session, &client, *args).await,
+        Command::Enable(Named { name, of, dry }) => {
+            let path = rules_path(&client, &of).await?;
+            let mut rules = request_rules(&client, &Request::get(&path)).await?;
+            let name = lookup::pick_for_removal(session, Kind::EventRule, &rules, &name)?["name"].clone();
+            for rule in rules.iter_mut().filter(|rule| rule["name"] == name).filter_map(Value::as_object_mut)
+            {
+                rule.retain(|field, _| field != "shadow" && field != "disabled");
+            }
+            replace_rules(session, &client, &path, rules, dry).await
+        }
+        Command::Remove(Named { name, of, dry }) => {
             let path = rules_path(&client, &of).await?;
             let mut rules = request_rules(&client, &Request::get(&path)).await?;
             // Rules have no ids: all with the same name are removed.
@@ -232,6 +298,19 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             replace_rules(session, &client, &path, read_rules(&file)?, dry).await
         }
     }
+}
+
+async fn try_rule(session: &mut Session, client: &Client, args: Try) -> anyhow::Result<Exit> {
+    let rule = match &args.name {
+        Some(name) => {
+            let rules = request_rules(client, &Request::get(rules_path(client, &args.of).await?)).await?;
+            lookup::match_name(Kind::EventRule, &rules, name)?.clone()
+        }
+        None => build_rule(client, "on trial", args.rule).await?,
+    };
+    let request = Request::command(Method::POST, "/event_rules/trial", json!({"event_rule": rule}));
+    let request = report::with_ids(client, request, Kind::Service, args.of.service.as_slice()).await?;
+    report::print(session, client, request, &args.period, &TRIAL).await
 }
 
 async fn rules_path(client: &Client, of: &RuleScope) -> anyhow::Result<String> {
@@ -273,7 +352,7 @@ fn show(session: &mut Session, rules: &[Value]) -> anyhow::Result<Exit> {
     session.list("event_rule", rules, &COLUMNS, "no rules")
 }
 
-async fn build_rule(client: &Client, add: Add) -> anyhow::Result<Value> {
+async fn build_rule(client: &Client, name: &str, add: RuleArgs) -> anyhow::Result<Value> {
     let mut actions = Map::new();
     for (name, wanted) in [("drop", add.drop), ("suppress", add.suppress)] {
         if wanted {
@@ -301,7 +380,7 @@ async fn build_rule(client: &Client, add: Add) -> anyhow::Result<Value> {
     if let Some(note) = add.note {
         actions.insert("note".to_owned(), note.into());
     }
-    Ok(json!({ "name": add.name, "condition": add.condition, "stop": add.stop, "actions": actions }))
+    Ok(json!({ "name": name, "condition": add.condition, "stop": add.stop, "actions": actions }))
 }
 
 /// The rules of a file, without the `counts` that API responses contain.

@@ -1,5 +1,7 @@
 //! `pd schedule`: lists schedules, and shows one as a chart.
 
+pub(super) mod create;
+
 use std::time::Duration;
 
 use jiff::tz::TimeZone;
@@ -83,6 +85,10 @@ enum Command {
     #[command(after_long_help = LIST_EXAMPLES)]
     List(NamePart),
     Show(Show),
+    Create(create::Create),
+    /// Add and remove layers
+    #[command(subcommand)]
+    Layer(create::LayerCommand),
     /// Delete a schedule that no escalation policy uses
     #[command(after_long_help = DELETE_EXAMPLES, mut_arg("name", takes(Kind::Schedule)))]
     Delete(Deletion),
@@ -101,6 +107,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     match args.command {
         Command::List(args) => SCHEDULES.list(session, args).await,
         Command::Show(args) => show(session, args).await,
+        Command::Create(args) => create::create(session, args).await,
+        Command::Layer(args) => create::layer(session, args).await,
         Command::Delete(args) => SCHEDULES.delete(session, &args).await,
     }
 }

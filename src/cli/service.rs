@@ -206,6 +206,13 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let name = escape(&args.name);
     let what = format!("create the service {name}, with {}", escape(text(&policy["name"])));
     if let Some(exit) = args.dry.report(session, "service", &service, &what)? {
+        let lines = json!({"services": [{
+            "name": service["name"], "description": service["description"], "escalation_policy": policy["name"],
+            "urgency": service["incident_urgency_rule"]["urgency"], "integrations": [{"name": INTEGRATION}],
+            "acknowledgement_timeout": service["acknowledgement_timeout"],
+            "auto_resolve_timeout": service["auto_resolve_timeout"],
+        }]});
+        super::apply::print_lines(session, &serde_json::from_value(lines)?)?;
         return Ok(exit);
     }
     let mut made =
@@ -223,7 +230,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
 }
 
 async fn create_integration(client: &Client, service: &str) -> anyhow::Result<Value> {
-    let body = json!({"integration": {"type": EVENTS_V2, "name": "Events API v2"}});
+    let body = json!({"integration": {"type": EVENTS_V2, "name": INTEGRATION}});
     let path = format!("/services/{service}/integrations");
     Ok(incidents::submit(client, Method::POST, &path, body, "integration").await?)
 }
@@ -253,6 +260,8 @@ async fn set_status(session: &mut Session, args: Named, status: &'static str) ->
     Ok(Exit::Ok)
 }
 
+/// The name of a new service's integration.
+const INTEGRATION: &str = "Events API v2";
 const LISTED_MAX: usize = 10;
 
 async fn delete(session: &mut Session, mut args: Deletion) -> anyhow::Result<Exit> {

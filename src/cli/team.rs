@@ -2,6 +2,8 @@
 
 use serde_json::{Value, json};
 
+use super::apply;
+use super::dry_run::DryRun;
 use super::error::Exit;
 use super::lookup;
 use super::object::{Name, NamePart, Object, head, takes};
@@ -10,8 +12,9 @@ use super::session::Session;
 use super::view::{field, items, text};
 use crate::client::{Request, pages};
 use crate::kind::Kind;
+use crate::wire::configuration::{Configuration, Member, Team};
 
-/// Show teams and their members
+/// Manage teams and their members
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
     #[command(subcommand)]
@@ -30,6 +33,17 @@ Examples:
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
+    /// Create a team
+    #[command(after_long_help = "Examples:\n  $ pd team create platform ann bob")]
+    Create {
+        /// Name
+        name: String,
+        /// Its members
+        #[arg(value_name = "USER", value_delimiter = ',')]
+        members: Vec<String>,
+        #[command(flatten)]
+        dry: DryRun,
+    },
     /// List teams
     #[command(after_long_help = LIST_EXAMPLES)]
     List(NamePart),
@@ -48,6 +62,18 @@ const TEAMS: Object = Object::new(Kind::Team, &COLUMNS);
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::Create { name, members, dry } => {
+            let client = session.client().await?;
+            lookup::check_new(&client, Kind::Team, &name).await?;
+            let team = new_team(name, lookup::file_names(&client, Kind::User, &members).await?);
+            apply::apply_lines(
+                session,
+                &client,
+                Configuration { teams: Some(vec![team]), ..Configuration::default() },
+                dry.is_set(),
+            )
+            .await
+        }
         Command::List(args) => TEAMS.list(session, args).await,
         Command::Show(args) => {
             let client = session.client().await?;
@@ -66,4 +92,12 @@ fn describe(team: &Value) -> String {
         told += &format!("  {}, {}\n", escape(who), escape(role));
     }
     told
+}
+
+pub(super) fn new_team(name: String, emails: Vec<String>) -> Team {
+    Team {
+        name,
+        members: Some(emails.into_iter().map(|user| Member { user, role: None }).collect()),
+        ..Team::default()
+    }
 }

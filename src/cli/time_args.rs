@@ -77,6 +77,12 @@ impl WallClock {
         Ok(Self { zone, now })
     }
 
+    pub(super) fn zone_name(&self) -> anyhow::Result<&str> {
+        let unnamed =
+            || CliError::usage("your time zone has no name", "give one: --zone Europe/Berlin").into();
+        self.zone.iana_name().ok_or_else(unnamed)
+    }
+
     /// A start time.
     pub(super) fn parse_start(&self, typed: &str) -> anyhow::Result<Timestamp> {
         // The current minute means now.
@@ -120,6 +126,19 @@ pub(super) fn time_of_day(typed: &str) -> anyhow::Result<String> {
     let read = read::time_of_day(typed);
     let time = read.map_err(|unclear| CliError::usage(unclear.message, unclear.hint))?;
     Ok(time.strftime("%H:%M").to_string())
+}
+
+/// A part of the day, such as `9-17` or `22:00-06:00`.
+pub(super) fn hours(typed: &str) -> anyhow::Result<[String; 2]> {
+    let both = typed.split_once(['-', '–']).or_else(|| typed.split_once(" to "));
+    let (start, end) = both.ok_or_else(|| {
+        CliError::usage(format!("`{}` has no start and end", escape(typed)), "write hours as 09:00-17:00")
+    })?;
+    let time = |text: &str| match text.trim().trim_end_matches(":00").parse::<u8>() {
+        Ok(hour @ 0..=24) => Ok(format!("{:02}:00", hour % 24)),
+        _ => time_of_day(text.trim()),
+    };
+    Ok([time(start)?, time(end)?])
 }
 
 /// The local time zone. An invalid `TZ` is an error, as it would silently mean UTC.

@@ -1,6 +1,8 @@
 //! `pd user`: users and their contact methods.
 
 pub(super) mod contact;
+pub(super) mod create;
+mod reach;
 
 use serde_json::Value;
 
@@ -11,7 +13,7 @@ use super::session::Session;
 use super::view::{field, items, names, text};
 use crate::kind::Kind;
 
-/// Show users and their contact methods
+/// Manage users and their contact methods
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
     #[command(subcommand)]
@@ -41,6 +43,13 @@ enum Command {
     #[command(after_long_help = SHOW_EXAMPLES)]
     #[command(mut_arg("name", |name| takes(Kind::User)(name).help(NAME_HELP)))]
     Show(Name),
+    Create(create::Create),
+    /// Add and remove contact methods
+    #[command(subcommand)]
+    Contact(reach::Contact),
+    /// Add and remove notification rules
+    #[command(subcommand)]
+    Rule(reach::Rule),
     Test(contact::Test),
     Verify(contact::Verify),
     Card(contact::Card),
@@ -66,6 +75,9 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     match args.command {
         Command::List(args) => USERS.list(session, args).await,
         Command::Show(args) => USERS.show(session, &args).await,
+        Command::Create(args) => create::run(session, args).await,
+        Command::Contact(args) => reach::contact(session, args).await,
+        Command::Rule(args) => reach::rule(session, args).await,
         Command::Test(args) => contact::test(session, args).await,
         Command::Verify(args) => contact::verify(session, args).await,
         Command::Card(args) => contact::card(session, args).await,

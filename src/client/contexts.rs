@@ -343,10 +343,7 @@ fn to_table(context: &Context) -> Table {
         table["from"] = value(from.as_str());
     }
     if let Some(server) = context.server {
-        table["server"] = value(match server {
-            ServerKind::Pd => "pd",
-            ServerKind::PagerDuty => "pagerduty",
-        });
+        table["server"] = value(<&str>::from(server));
     }
     if context.read_only {
         table["read_only"] = value(true);

@@ -1,18 +1,20 @@
 //! Sends requests to the first endpoint that answers, and retries them while that is safe.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, FROM, RETRY_AFTER, USER_AGENT};
-use http::{Method, StatusCode};
+use http::Method;
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, FROM, USER_AGENT};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use url::Url;
 
-use super::certificate;
 use super::error::Error;
 use super::pd_only;
-use super::target::Target;
+use super::response::{connection_error, read_body, retry_after, root_cause};
+use super::saved::SavedResponses;
+use super::target::{ServerKind, Target};
 use crate::backoff::Backoff;
 use crate::clock::{SharedClock, within};
 use crate::ids::SharedIds;
@@ -22,8 +24,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum of the first pause between attempts.
 const FIRST_PAUSE_MAX: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-/// Maximum size of a response, in bytes.
-const RESPONSE_MAX: usize = 64 << 20;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Timeouts {
@@ -134,6 +134,7 @@ pub struct Client {
     patience: Timeouts,
     clock: SharedClock,
     ids: SharedIds,
+    saved: Option<Arc<SavedResponses>>,
 }
 
 impl Client {
@@ -160,7 +161,7 @@ impl Client {
             builder = builder.tls_backend_preconfigured(bare);
         }
         let http = builder.build().map_err(|error| Error::Setup(root_cause(&error)))?;
-        Ok(Self { http, target, patience, clock, ids })
+        Ok(Self { http, target, patience, clock, ids, saved: None })
     }
 
     pub fn target(&self) -> &Target {
@@ -169,6 +170,11 @@ impl Client {
 
     pub fn with_timeouts(&self, patience: Timeouts) -> Self {
         Self { patience, ..self.clone() }
+    }
+
+    /// For a client that only reads: it asks for nothing that is saved, and saves what it gets.
+    pub fn with_saved(self, saved: Arc<SavedResponses>) -> Self {
+        Self { saved: Some(saved), ..self }
     }
 
     /// A new key for a command or an event: 32 hexadecimal digits.
@@ -197,6 +203,9 @@ impl Client {
             let path = request.path.split('?').next().unwrap_or_default().to_owned();
             return Err(Error::PdOnly { path });
         }
+        if let Some(body) = self.saved.as_ref().and_then(|saved| saved.take(request)) {
+            return Ok(Response { status: 200, body, url: self.target.display_urls() });
+        }
         let started = self.clock.monotonic();
         let mut backoff = Backoff::new(FIRST_PAUSE_MAX, PAUSE_MAX);
         loop {
@@ -208,7 +217,12 @@ impl Client {
                 self.patience.attempt.min(left.max(FIRST_PAUSE_MAX))
             };
             let error = match self.send_to_any(request, limit).await {
-                Ok(answer) => return Ok(answer),
+                Ok(answer) => {
+                    if let Some(saved) = &self.saved {
+                        saved.add(request, &answer.body);
+                    }
+                    return Ok(answer);
+                }
                 Err(failure) if !failure.retry => return Err(failure.error),
                 Err(failure) => failure.error,
             };
@@ -294,7 +308,14 @@ impl Client {
             self.http.request(method, &url).header(USER_AGENT, concat!("pd/", env!("CARGO_PKG_VERSION")));
         match self.target.token.as_ref().filter(|_| with_token) {
             Some(token) => {
-                call.header(AUTHORIZATION, authorization(token.reveal(), self.target.is_pagerduty()))
+                let value = match self.target.server {
+                    Some(ServerKind::Opsgenie) => format!("GenieKey {}", token.reveal()),
+                    Some(ServerKind::GrafanaOncall) => token.reveal().to_owned(),
+                    Some(ServerKind::Pd | ServerKind::PagerDuty) | None => {
+                        authorization(token.reveal(), self.target.is_pagerduty())
+                    }
+                };
+                call.header(AUTHORIZATION, value)
             }
             None => call,
         }
@@ -308,6 +329,8 @@ impl Client {
         call = if request.path.starts_with("/v3/") {
             call.header(ACCEPT, "application/json")
                 .header("X-Early-Access", "flexible-schedules-early-access")
+        } else if matches!(self.target.server, Some(ServerKind::Opsgenie | ServerKind::GrafanaOncall)) {
+            call.header(ACCEPT, "application/json")
         } else {
             call.header(ACCEPT, "application/vnd.pagerduty+json;version=2")
         };
@@ -405,54 +428,6 @@ impl Connection {
     pub(super) fn url(&self) -> &str {
         &self.url
     }
-}
-
-/// The pause that the server requests.
-fn retry_after(response: &reqwest::Response) -> Option<Duration> {
-    let seconds = |name: &str| response.headers().get(name)?.to_str().ok()?.trim().parse().ok();
-    // With 429, PagerDuty sends only `ratelimit-reset`.
-    let asked_too_often = response.status() == StatusCode::TOO_MANY_REQUESTS;
-    seconds(RETRY_AFTER.as_str())
-        .or_else(|| seconds("ratelimit-reset").filter(|_| asked_too_often))
-        .map(Duration::from_secs)
-}
-
-/// Reads the body; the error is `None` if it is too large.
-async fn read_body(mut response: reqwest::Response) -> Result<Vec<u8>, Option<reqwest::Error>> {
-    let mut body = Vec::new();
-    while let Some(chunk) = response.chunk().await.map_err(Some)? {
-        if body.len() + chunk.len() > RESPONSE_MAX {
-            return Err(None);
-        }
-        body.extend_from_slice(&chunk);
-    }
-    Ok(body)
-}
-
-/// The error of a request that got no response.
-fn connection_error(base: &Url, error: &reqwest::Error) -> Error {
-    let url = base.as_str().trim_end_matches('/').to_owned();
-    if error.is_timeout() {
-        return Error::Unreachable { url, reason: "no answer in time".to_owned() };
-    }
-    match certificate::diagnose(error, base.host_str().unwrap_or_default()) {
-        Some(certificate::CertificateProblem { reason, remedy: cure }) => {
-            Error::Untrusted { url, reason, remedy: cure }
-        }
-        None => Error::Unreachable { url, reason: root_cause(error) },
-    }
-}
-
-/// The cause at the bottom of a chain, without the system's error number.
-fn root_cause(error: &dyn std::error::Error) -> String {
-    let mut cause = error;
-    while let Some(deeper) = cause.source() {
-        cause = deeper;
-    }
-    let text = cause.to_string();
-    let text = text.split(" (os error").next().unwrap_or(&text);
-    let mut chars = text.chars();
-    chars.next().map(|first| first.to_lowercase().chain(chars).collect()).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! - [`Client`]: requests, with timeouts, bounded retries and typed errors.
 //! - [`events`], [`incidents`]: the most frequent requests.
 //! - [`names`]: finds resources by name.
-//! - [`pagerduty`]: reads and translates a PagerDuty account.
+//! - [`pagerduty`], [`opsgenie`], [`grafana_oncall`]: read and translate an account; [`import`] has what they share.
 //! - [`stream`]: live changes.
 //! - [`times`]: times in the server's texts.
 //! - [`token`]: reads tokens.
@@ -14,13 +14,18 @@ mod certificate;
 pub mod contexts;
 mod error;
 pub mod events;
+pub mod grafana_oncall;
 mod http;
+pub mod import;
 pub mod incidents;
 pub mod names;
+pub mod opsgenie;
 pub mod pagerduty;
 pub mod pages;
 mod pd_only;
 mod private_file;
+mod response;
+pub mod saved;
 pub mod spool;
 pub mod stream;
 mod target;

@@ -1,7 +1,11 @@
 //! Paths of the API that only `pd` has, and PagerDuty does not know.
 
 /// Patterns of paths: `*` is any one part, and longer paths match, too.
-const PATHS: [&str; 26] = [
+const PATHS: [&str; 30] = [
+    "/forwards",
+    "/reports",
+    "/incidents/*/rating",
+    "/schedules/*/swaps",
     "/calendars",
     "/check",
     "/configuration",

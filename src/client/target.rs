@@ -40,11 +40,16 @@ pub struct Target {
     pub server: Option<ServerKind>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum ServerKind {
     Pd,
     /// Also a proxy in front of it.
     PagerDuty,
+    /// Only imports read from it.
+    Opsgenie,
+    /// Only imports read from it.
+    GrafanaOncall,
 }
 
 impl ServerKind {

@@ -1,6 +1,7 @@
 //! Runs a server, from opening its data directory to its last response.
 
 mod endpoints;
+mod forwarding;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -91,6 +92,7 @@ pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle
     let mail_tls = mail.as_ref().and_then(|it| it.certificate.clone());
     let router = server.start_endpoints(&options.config, mail)?;
     server.start_self_monitor(&options.config)?;
+    server.start_forwarding(&options.config);
     let (serving, publish_tls) = (server.serving.clone(), certificate.as_ref().map(|(send, _)| send.clone()));
     let listening = tokio::spawn(
         Listener {

@@ -13,6 +13,7 @@ pub mod email;
 mod event_details;
 #[cfg(test)]
 pub(crate) mod fixture;
+pub mod forward;
 pub mod gateway;
 pub mod http_client;
 mod message_template;

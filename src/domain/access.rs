@@ -49,7 +49,7 @@ impl Access {
     pub fn of_token(token: &Token, user: Option<&User>) -> Self {
         let by_scope = match token.scope {
             Scope::Full => Self::Administer,
-            Scope::Read => Self::Observe,
+            Scope::Read | Scope::Agent => Self::Observe,
         };
         let by_role = match token.role.map(Self::of_role) {
             None => Self::Administer,

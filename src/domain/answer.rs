@@ -17,6 +17,8 @@ pub enum Choice {
     Join,
     /// Not to help. From a user who was paged: page the next level.
     Decline,
+    /// Whether it was worth the page.
+    Rate(bool),
 }
 
 /// The first format in which timelines say how a user answered.

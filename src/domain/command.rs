@@ -13,6 +13,7 @@ use uuid::Uuid;
 use super::action::UndoResult;
 use super::desired::Desired;
 use super::event::DedupKey;
+use super::forward::queue::Progress;
 use super::heartbeat::{HeartbeatChange, NewHeartbeat};
 use super::id::{
     CalendarId, ContactMethodId, EscalationRuleId, FeedId, HeartbeatId, IdKey, IncidentNumber, IntegrationId,
@@ -381,6 +382,18 @@ pub enum Operation {
     },
     /// Apply this configuration in this order: all of it, or none.
     Configure(Vec<Desired>),
+    /// Creates both overrides, or none. From format 5 on.
+    SwapShifts {
+        schedule: ScheduleId,
+        overrides: [NewOverride; 2],
+    },
+    /// Says whether an incident was worth a page. From format 5 on.
+    RateIncident {
+        incident: IncidentNumber,
+        worth_it: bool,
+    },
+    /// From format 5 on.
+    AdvanceForward(Box<Progress>),
 }
 
 /// Initial contents of an installation.

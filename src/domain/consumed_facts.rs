@@ -56,6 +56,8 @@ impl incidents::fact::FactName {
             | Self::EventTaken
             | Self::ChangeRecorded
             | Self::ChangeRelated
+            | Self::IncidentRated
+            | Self::ForwardAdvanced
             | Self::RequestDecided
             | Self::AlertEdited
             | Self::IncidentOpened

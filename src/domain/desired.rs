@@ -139,6 +139,8 @@ pub struct DesiredLayer {
     pub turn: Duration,
     /// When it serves; empty: always.
     pub restrictions: Vec<Restriction>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub working_days: bool,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

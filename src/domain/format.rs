@@ -9,12 +9,15 @@
 /// 1: the first release. 2: adds the switch itself, and recognises repeated events of senders that retry. 3: links to
 /// incident pages can be revoked, and users' keys sealed with another key. 4: new kinds of objects share their facts, there are
 /// more channels, answers to messages name the contact method, reports of providers are followed, and
-/// users and team channels are told of changes of status and of shifts. 5: settings of integrations, change events, and
-/// events with directions.
+/// users and team channels are told of changes of status and of shifts. 5: settings of integrations, change events,
+/// events with directions, and all that [`MOVING_IN`] names.
 pub const NEWEST: u16 = 5;
 
 /// The first format with settings of integrations, change events and directions.
 pub const SENDERS: u16 = 5;
+
+/// The first format with forwards, cron heartbeats, turns of working days, swaps, shadow rules, ratings and agents' tokens.
+pub const MOVING_IN: u16 = 5;
 
 /// The format that a state has; 0 stands for format 1, which has no switch.
 pub fn of(switched: u16) -> u16 {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
 
+use super::cron::Cron;
 use super::event::EventAddress;
 use super::id::{HeartbeatId, ObjectId, ServiceId};
 use super::incidents::state::State;
@@ -21,6 +22,10 @@ pub const DETAIL_CHARS_MAX: usize = 1_024;
 const DEFAULT_GRACE_MIN: Duration = Duration::from_secs(60);
 /// Maximum offset between checks of heartbeats that are due at the same time.
 const SPREAD_MAX: Duration = Duration::from_secs(30);
+/// The default with a cron expression: a job pings when it ends, not when it starts.
+const CRON_GRACE: Duration = Duration::from_secs(5 * 60);
+/// A ping this long before a run counts for that run, since the job's clock may be ahead.
+const EARLY_MAX: Duration = Duration::from_secs(10);
 
 /// A monitor that expects regular pings and opens an incident when one is missing.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -32,8 +37,11 @@ pub struct Heartbeat {
     pub name: Arc<str>,
     /// Part of the address for pings, `/heartbeat/<key>`. It allows pings and nothing else.
     pub key: RoutingKey,
-    /// Expected time between pings.
+    /// Expected time between pings; zero with `cron`.
     pub period: Duration,
+    /// When pings are expected, instead of a period. From format 5 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cron: Option<Cron>,
     /// How late a ping may be.
     pub grace: Duration,
     /// Maximum time from a start ping to the end of the run; `None`: unlimited.
@@ -79,13 +87,17 @@ impl Object for Heartbeat {
 impl Heartbeat {
     /// The default: a tenth of the period, at least a minute.
     pub fn default_grace(period: Duration) -> Duration {
-        (period / 10).max(DEFAULT_GRACE_MIN)
+        if period.is_zero() { CRON_GRACE } else { (period / 10).max(DEFAULT_GRACE_MIN) }
     }
 
     /// When the ping after one at `at` is overdue. It includes an offset that depends on the id, so that heartbeats
     /// which stop at the same time do not all open incidents at once.
     pub fn due_after(&self, at: Timestamp) -> Timestamp {
-        at.plus(self.period).plus(self.grace).plus(self.check_offset())
+        let expected = match &self.cron {
+            Some(cron) => cron.next_after(at.plus(EARLY_MAX)).unwrap_or(super::schedule::TIME_MAX),
+            None => at.plus(self.period),
+        };
+        expected.plus(self.grace).plus(self.check_offset())
     }
 
     fn check_offset(&self) -> Duration {
@@ -183,7 +195,7 @@ pub struct NewHeartbeat {
     /// Generated for it.
     pub key: RoutingKey,
     pub service: ServiceId,
-    /// `name` and `period` are required.
+    /// `name` is required, and `period` or `cron`.
     pub fields: HeartbeatChange,
 }
 
@@ -201,4 +213,7 @@ pub struct HeartbeatChange {
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub max_runtime: Option<Option<Duration>>,
     pub paused: Option<bool>,
+    /// Replaces the period, as a period replaces it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cron: Option<Cron>,
 }

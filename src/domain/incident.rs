@@ -1,6 +1,7 @@
 //! Incidents, their alerts, and the timeline that says why each thing happened.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -157,6 +158,15 @@ impl Incident {
         open.sort_by_key(|alert| (alert.severity(), Reverse(alert.latest_at)));
         open.truncate(max);
         open
+    }
+
+    /// Whether it was worth a page, by each user's last word.
+    pub fn ratings(&self) -> BTreeMap<UserId, bool> {
+        let rating = |entry: &LogEntry| match entry.what {
+            LogEntryKind::Rated { worth_it } => Some((entry.agent.user()?, worth_it)),
+            _ => None,
+        };
+        self.timeline.iter().filter_map(rating).collect()
     }
 
     /// The events that describe its alerts: the first and the latest of each.
@@ -498,6 +508,7 @@ impl LogEntry {
             | LogEntryKind::Linked { .. }
             | LogEntryKind::LinkRemoved { .. }
             | LogEntryKind::PrecededByChange { .. }
+            | LogEntryKind::Rated { .. }
             | LogEntryKind::StatusUpdated { .. }
             | LogEntryKind::Snoozed { .. }
             | LogEntryKind::MergedFrom { .. }
@@ -628,6 +639,10 @@ pub enum LogEntryKind {
         summary: Arc<str>,
         href: Option<Arc<str>>,
         made_at: Timestamp,
+    },
+    /// A user said whether it was worth a page. From format 5 on.
+    Rated {
+        worth_it: bool,
     },
     /// Replaces a removed link.
     LinkRemoved {

@@ -94,6 +94,7 @@ impl EventType {
             | LogEntryKind::Linked { .. }
             | LogEntryKind::LinkRemoved { .. }
             | LogEntryKind::PrecededByChange { .. }
+            | LogEntryKind::Rated { .. }
             | LogEntryKind::SubscribersChanged { .. }
             | LogEntryKind::Snoozed { .. }
             | LogEntryKind::Reminded { .. }

@@ -16,6 +16,7 @@ use super::event::{EventAddress, Severity};
 use super::expression::{Condition, Template};
 use super::id::{PriorityId, ServiceId};
 use super::time::Timestamp;
+use crate::fields::is_default;
 
 /// Maximum length of a list.
 pub const RULES_MAX: usize = 200;
@@ -44,6 +45,9 @@ pub struct Rule {
     pub stop: bool,
     #[serde(default)]
     pub actions: Actions,
+    /// Only record what it would do. From format 5 on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shadow: bool,
 }
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -134,6 +138,8 @@ pub enum RuleEffect {
     },
     /// With this note.
     Noted(Arc<str>),
+    /// None, but a shadow rule would have had these.
+    Shadowed(Vec<RuleEffect>),
 }
 
 /// Fields of an alert that rules changed. `None`: unchanged.
@@ -170,12 +176,16 @@ pub struct RuleCount {
     /// The latest event that was counted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_event: Option<EventAddress>,
+    /// Number of events that it matched as a shadow rule.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shadowed: u64,
 }
 
 impl RuleCount {
     /// Adds later counts.
     pub fn add(&mut self, more: RuleCount) {
         self.dropped = self.dropped.saturating_add(more.dropped);
+        self.shadowed = self.shadowed.saturating_add(more.shadowed);
         self.failed = self.failed.saturating_add(more.failed);
         self.last_failure = more.last_failure.or_else(|| self.last_failure.take());
         self.last_at = self.last_at.max(more.last_at);

@@ -68,4 +68,6 @@ pub enum Scope {
     /// Read and write.
     Full,
     Read,
+    /// Read, with the texts of senders marked: for AI agents. From format 5 on.
+    Agent,
 }

@@ -2,6 +2,7 @@
 //! answers in its sender's way once the door has stored the events.
 
 mod call;
+mod grafana_oncall;
 pub mod mail;
 mod opsgenie;
 mod pagerduty;
@@ -81,6 +82,7 @@ impl Inbound {
             .route("/generic/2010-04-15/create_event.json", post(pagerduty::events_v1))
             .route("/nagios/2010-04-15/create_event", post(pagerduty::nagios))
             .route("/v2/change/enqueue", post(pagerduty::change))
+            .merge(grafana_oncall::routes())
             .merge(opsgenie::routes())
             .nest("/jsm/ops/integration", opsgenie::routes())
             .with_state(Arc::clone(self))

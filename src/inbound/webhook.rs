@@ -15,7 +15,7 @@ use crate::integration::IntegrationKind;
 use crate::senders::json::{parse_any, text};
 use crate::senders::{Translation, cloudwatch, encode_all, signature};
 
-const VIA: &str = "webhook";
+pub(super) const VIA: &str = "webhook";
 
 pub(super) async fn receive(
     State(inbound): State<Arc<Inbound>>,
@@ -44,7 +44,11 @@ pub(super) async fn wrong_method(
     inbound.refuse(Origin { via: VIA, key: parse_key(&key) }, reason).await
 }
 
-async fn accept(inbound: &Inbound, origin: Origin, request: Request) -> Result<String, RejectReason> {
+pub(super) async fn accept(
+    inbound: &Inbound,
+    origin: Origin,
+    request: Request,
+) -> Result<String, RejectReason> {
     let (head, body) = request.into_parts();
     let integration = inbound.integration(origin.key, StatusCode::NOT_FOUND).await?;
     let (key, kind) = (integration.routing_key, integration.sender());

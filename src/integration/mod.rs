@@ -89,3 +89,8 @@ impl FromStr for IntegrationKind {
         })
     }
 }
+
+/// The routing key for one of Grafana OnCall, which has 25 characters instead of 32.
+pub fn key_of_grafana_oncall(key: &str) -> String {
+    if key.len() == 25 { format!("{key}0oncall") } else { key.to_owned() }
+}

@@ -10,6 +10,7 @@ mod event;
 mod generic;
 mod github;
 mod grafana;
+mod grafana_oncall;
 pub mod instructions;
 pub mod json;
 pub mod mail;
@@ -102,6 +103,7 @@ impl Translator {
                     uptime_kuma::translate,
                     sentry::translate,
                     github::translate,
+                    grafana_oncall::translate,
                 ];
                 senders.iter().find_map(|translate| translate(body))
             }

@@ -16,18 +16,19 @@ pub const PRIORITIES: [(&str, Severity); 5] = [
     ("P5", Severity::Info),
 ];
 /// Fields of an alert that are kept among its custom details, beside its own details.
-pub const OWN_FIELDS: [&str; 4] = ["description", "tags", "actions", "alias"];
+pub const OWN_FIELDS: [&str; 5] = ["description", "tags", "actions", "alias", "priority"];
 /// Put before the name of a detail that is one of these.
 pub const DETAIL_PREFIX: &str = "details.";
 
 pub fn alert(body: &Value) -> NewEvent {
     let (alias, priority) = (text(&body["alias"]), text(&body["priority"]));
     let too_long = if *lenient::dedup_key(&alias).0 == *alias { "" } else { &alias };
-    let own: [Value; 4] = [
+    let own: [Value; 5] = [
         text(&body["description"]).into(),
         words(&body["tags"]).into(),
         words(&body["actions"]).into(),
         too_long.into(),
+        priority.to_uppercase().into(),
     ];
     let own = OWN_FIELDS
         .map(str::to_owned)

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use self::plan::{Apply, Change, Field, Plan, ShiftChange, UnmanagedObject};
+use super::rest::forward::ForwardSettings;
 use super::webhook::WebhookInFile;
 use crate::fields::is_default;
 use crate::kind::Kind;
@@ -41,6 +42,15 @@ pub struct Configuration {
     pub maintenance_windows: Option<Vec<Window>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub webhook_subscriptions: Option<Vec<WebhookInFile>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub forwards: Option<Vec<ForwardSettings>>,
+}
+
+impl Configuration {
+    /// Whether it has nothing but schedules and escalation policies.
+    pub fn is_on_call_only(&self) -> bool {
+        Self { schedules: None, escalation_policies: None, ..self.clone() } == Self::default()
+    }
 }
 
 /// The kinds that files hold, in the order of `pd apply`, each with the field that identifies an object. `None`: the
@@ -54,6 +64,7 @@ pub fn kinds() -> impl DoubleEndedIterator<Item = (Kind, Option<&'static str>)> 
             | Kind::Schedule
             | Kind::Policy
             | Kind::Service
+            | Kind::Forward
             | Kind::Heartbeat => Some("name"),
             Kind::EventRule => None,
             Kind::Window | Kind::Webhook => Some("description"),
@@ -197,6 +208,9 @@ pub struct Layer {
     pub end: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restrictions: Vec<Restriction>,
+    /// Whether turns count Monday to Friday only; a weekend belongs to the turn of its Friday.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub working_days: bool,
 }
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -352,7 +366,8 @@ pub struct Heartbeat {
     /// A name; fixed once the heartbeat exists.
     pub service: String,
     /// Expected time between two pings.
-    pub period: DurationValue,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub period: Option<DurationValue>,
     /// Default: a tenth of the period, at least a minute.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace: Option<DurationValue>,
@@ -365,6 +380,12 @@ pub struct Heartbeat {
     /// Generated if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
+    /// When pings are expected, instead of a period: `0 6-23 * * *`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cron: Option<String>,
+    /// Of `cron`. Default: UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -396,6 +417,9 @@ pub struct Rule {
     pub note: Option<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub set: BTreeMap<String, String>,
+    /// Only record what it would do.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shadow: bool,
 }
 
 /// Identified by its description.

@@ -99,6 +99,20 @@ const ARROWS: &[(&str, &[&str])] = &[
             "stage::WakeReason",
         ],
     ),
+    (
+        "forwarding",
+        &[
+            "domain",
+            "clock",
+            "backoff",
+            "ids",
+            "keyring",
+            "door",
+            "ingest",
+            "deliver::forward",
+            "notify::transport",
+        ],
+    ),
     ("pacer", &["domain", "mutants", "clock", "ids", "journal", "overload"]),
     ("self_monitor", &["domain", "clock", "backoff", "ids", "pacer"]),
     ("drill", &["domain", "clock", "ids", "disk", "wire::rest::drill"]),
@@ -171,6 +185,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "daemon",
         &[
+            "forwarding",
             "inbound",
             "kind",
             "domain",
@@ -206,6 +221,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     (
         "client",
         &[
+            "mutex",
             "integration",
             "kind",
             "address",

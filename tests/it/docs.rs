@@ -40,7 +40,7 @@ fn blocks(text: &str) -> Vec<Block> {
 }
 
 /// The README and the pages that continue it. Their commands run in this order.
-const GUIDE: [&str; 8] = [
+const GUIDE: [&str; 10] = [
     "README.md",
     "docs/getting-started.md",
     "docs/events.md",
@@ -49,6 +49,8 @@ const GUIDE: [&str; 8] = [
     "docs/operation.md",
     "docs/notifications.md",
     "docs/senders.md",
+    "docs/moving-in.md",
+    "docs/reports.md",
 ];
 
 fn guide_blocks(kind: &str) -> Vec<String> {

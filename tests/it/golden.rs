@@ -96,6 +96,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
             "4/answers-incidents.jsonl",
             "4/notices-incidents.jsonl",
             "5/senders-incidents.jsonl",
+            "5/moving-in-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );
@@ -191,6 +192,7 @@ fn commands_are_read() {
         "4/objects-commands.jsonl",
         "4/webhooks-commands.jsonl",
         "4/answers-commands.jsonl",
+        "5/moving-in-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))

@@ -18,6 +18,7 @@ mod e2e;
 mod golden;
 mod journal;
 mod limits;
+mod moving_in;
 mod offline;
 mod purge;
 mod released;

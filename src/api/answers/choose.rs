@@ -10,6 +10,7 @@ use crate::api::deps::{Deps, SubmitError};
 use crate::api::sha256_hex;
 use crate::domain::answer::{ANSWERS_FORMAT, Choice};
 use crate::domain::command::{Actor, CommandResult, IncidentChange, Operation, StatusChange};
+use crate::domain::format::MOVING_IN;
 use crate::domain::incident::{Incident, Status};
 use crate::domain::incidents::state::State;
 
@@ -67,6 +68,10 @@ impl Answerer {
                 // Notes are also written about what is over.
                 Choice::Note(text) => {
                     operations.push(Operation::AddNote { incident: number, content: text.as_str().into() });
+                }
+                Choice::Rate(_) if state.format < MOVING_IN => {}
+                Choice::Rate(worth_it) => {
+                    operations.push(Operation::RateIncident { incident: number, worth_it: *worth_it })
                 }
                 _ if !incident.is_open() => {}
                 Choice::Join | Choice::Decline if is_asked => {

@@ -82,6 +82,8 @@ impl Pressed {
             "note" => {
                 (Choice::Note(self.text.clone().filter(|text| !text.trim().is_empty())?), "Add the note")
             }
+            "worth_it" => (Choice::Rate(true), "It was worth it"),
+            "not_worth_it" => (Choice::Rate(false), "It was not worth it"),
             "join" => (Choice::Join, "I will help"),
             "decline" => (Choice::Decline, "I cannot help"),
             _ => return None,

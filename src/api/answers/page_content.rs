@@ -13,6 +13,7 @@ use crate::api::incidents::LoadedIncident;
 use crate::api::redaction;
 use crate::api::timeline_text::{after_colon, agent_name};
 use crate::api::view::View;
+use crate::domain::format::MOVING_IN;
 use crate::domain::id::IncidentNumber;
 use crate::domain::incident::{Incident, LogEntry, Status};
 use crate::domain::incidents::state::State;
@@ -79,6 +80,8 @@ struct Buttons {
     escalate: Option<u8>,
     note: bool,
     resolve: bool,
+    /// Asked once, and not while the incident waits for somebody.
+    rate: bool,
 }
 
 /// The incidents of a bundle.
@@ -181,8 +184,11 @@ fn facts(view: &View<'_>, incident: &Incident, reader: &Reader) -> Vec<(&'static
 }
 
 fn buttons(view: &View<'_>, state: &State, answerer: &Answerer, incident: &Incident) -> Buttons {
+    let rate = state.format >= MOVING_IN
+        && incident.status != Status::Triggered
+        && !incident.ratings().contains_key(&answerer.user.id);
     if !incident.is_open() {
-        return Buttons { note: true, ..Buttons::default() };
+        return Buttons { note: true, rate, ..Buttons::default() };
     }
     let asked = |it: &&Responder| it.user == answerer.user.id && it.reply == Reply::Pending;
     let help = incident.responders.iter().find(asked).map(|it| {
@@ -196,6 +202,7 @@ fn buttons(view: &View<'_>, state: &State, answerer: &Answerer, incident: &Incid
         escalate: answerer.next_level(state, incident),
         note: true,
         resolve: true,
+        rate,
     }
 }
 

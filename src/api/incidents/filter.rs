@@ -142,20 +142,19 @@ fn statuses(query: &Query) -> Result<Vec<&'static str>, Error> {
         .collect()
 }
 
-/// Parses `sort_by=field[:asc|desc]`; the default is by number, oldest first. A further field can only be the number in
-/// the same direction, which decides between equals anyway.
+/// Parses `sort_by=field[:asc|desc]`; the default is by number, oldest first. A second field decides between equals.
 pub(super) fn sort(query: &Query) -> Result<Sort, Error> {
     let fields = query.all("sort_by").flat_map(|text| text.split(','));
     let mut fields = fields.map(field).collect::<Result<Vec<_>, _>>()?.into_iter();
     let Some(first) = fields.next() else { return Ok(Sort::default()) };
-    for next in fields {
-        if next != (Sort { by: SortBy::Number, ..first }) {
-            return Err(Error::invalid(
-                "sort_by: only one field can be sorted by; equal ones follow their numbers in the same direction",
-            ));
-        }
+    let then = fields
+        .next()
+        .map(|it| (it.by, it.descending))
+        .filter(|then| *then != (SortBy::Number, first.descending));
+    if fields.next().is_some() {
+        return Err(Error::invalid("sort_by: at most two fields can be sorted by"));
     }
-    Ok(first)
+    Ok(Sort { then, ..first })
 }
 
 fn field(text: &str) -> Result<Sort, Error> {
@@ -172,8 +171,8 @@ fn field(text: &str) -> Result<Sort, Error> {
         }
     };
     match direction {
-        "asc" => Ok(Sort { by, descending: false }),
-        "desc" => Ok(Sort { by, descending: true }),
+        "asc" => Ok(Sort { by, descending: false, then: None }),
+        "desc" => Ok(Sort { by, descending: true, then: None }),
         _ => Err(Error::invalid(format!("sort_by: `{direction}` is neither asc nor desc"))),
     }
 }
@@ -200,8 +199,8 @@ mod tests {
             ("sort_by=created_at:desc", Some((SortBy::Number, true))),
             ("sort_by=urgency:desc,incident_number:desc", Some((SortBy::Urgency, true))),
             ("sort_by[]=resolved_at", Some((SortBy::ResolvedAt, false))),
-            ("sort_by=urgency:desc,created_at:asc", None),
-            ("sort_by=urgency,resolved_at", None),
+            ("sort_by=urgency:desc,created_at:asc", Some((SortBy::Urgency, true))),
+            ("sort_by=urgency,resolved_at,created_at", None),
             ("sort_by=title", None),
             ("sort_by=urgency:up", None),
         ] {

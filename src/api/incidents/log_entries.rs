@@ -10,11 +10,16 @@ use crate::api::error::{Error, Reply};
 use crate::api::reply;
 use crate::api::view::is_overview;
 use crate::archive::{Filter, Sort, SortBy};
-use crate::domain::id::{IncidentNumber, LongId};
+use crate::domain::id::{IncidentNumber, LongId, UserId};
 use crate::domain::incident::{ClosedIncident, Incident, LogEntry};
 use crate::domain::time::Timestamp;
+use crate::domain::user::User;
+
+/// No page reaches beyond this many entries, so `total` counts no further, and no more incidents are searched.
+const ENTRIES_MAX: usize = 10_000;
 
 struct EntryFilter {
+    user: Option<UserId>,
     overview: bool,
     since: Option<Timestamp>,
     until: Option<Timestamp>,
@@ -23,6 +28,7 @@ struct EntryFilter {
 impl EntryFilter {
     fn parse(cx: &RequestContext) -> Result<Self, Error> {
         Ok(Self {
+            user: None,
             overview: cx.query.flag("is_overview")?,
             since: cx.query.time("since")?,
             until: cx.query.time("until")?,
@@ -31,6 +37,7 @@ impl EntryFilter {
 
     fn matches(&self, entry: &LogEntry) -> bool {
         (!self.overview || is_overview(&entry.what))
+            && self.user.is_none_or(|user| entry.users().any(|(it, _)| it == user))
             && self.since.is_none_or(|since| since <= entry.at)
             && self.until.is_none_or(|until| entry.at < until)
     }
@@ -58,19 +65,23 @@ pub(super) async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
 
 /// Of all incidents, newest first.
 pub(super) async fn list(cx: RequestContext) -> Reply {
-    let (wanted, ask) = (EntryFilter::parse(&cx)?, cx.query.page()?);
-    if ask.count_total {
-        return Err(Error::invalid(
-            "total: not supported for the log entries of all incidents; leave it out",
-        ));
-    }
-    let mut newest = NewestEntries::new(ask.end() + 1);
+    newest_page(&cx, EntryFilter::parse(&cx)?).await
+}
+
+/// Those by or about a user, newest first.
+pub(super) async fn of_user(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    newest_page(&cx, EntryFilter { user: Some(cx.object::<User>(&id)?.id), ..EntryFilter::parse(&cx)? }).await
+}
+
+async fn newest_page(cx: &RequestContext, wanted: EntryFilter) -> Reply {
+    let ask = cx.query.page()?;
+    let mut newest = NewestEntries::new(if ask.count_total { ENTRIES_MAX } else { ask.end() + 1 });
     let mut archived = BTreeMap::new();
     // Latest first, so that most of the others can be skipped at once.
     for incident in cx.state.incidents.values().rev() {
         newest.add(incident, &wanted);
     }
-    take_archived(&cx, &wanted, &mut newest, &mut archived).await?;
+    take_archived(cx, &wanted, &mut newest, &mut archived).await?;
     let (places, page) = ask.take_page(newest.positions());
     let mut entries = Vec::with_capacity(places.len());
     for (number, index) in places {
@@ -99,9 +110,10 @@ async fn take_archived(
     archived: &mut BTreeMap<IncidentNumber, LoadedIncident>,
 ) -> Result<(), Error> {
     let filter = Filter { until: wanted.until, ..Filter::default() };
-    let sort = Sort { by: SortBy::ResolvedAt, descending: true };
+    let sort = Sort { by: SortBy::ResolvedAt, descending: true, then: None };
     // Every incident has at least one entry, so no more incidents than entries can be needed.
-    let rows = cx.deps().archive.rows(&filter, sort, newest.max).await?;
+    let max = if wanted.user.is_some() { ENTRIES_MAX } else { newest.max };
+    let rows = cx.deps().archive.rows(&filter, sort, max).await?;
     for row in rows {
         let too_old = wanted.since.is_some_and(|since| row.resolved_at < since);
         if too_old || newest.is_full_after(row.resolved_at) {
@@ -110,7 +122,9 @@ async fn take_archived(
         if cx.state.incidents.contains_key(&row.number) {
             continue;
         }
-        if let Some(closed) = cx.deps().archive.get(row.number).await? {
+        if let Some(closed) = cx.deps().archive.get(row.number).await?
+            && closed.incident.timeline.iter().any(|entry| wanted.matches(entry))
+        {
             newest.add(&closed.incident, wanted);
             let closed = ClosedIncident { events: Vec::new(), ..closed };
             archived.insert(row.number, LoadedIncident::Archived(Box::new(closed)));

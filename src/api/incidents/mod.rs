@@ -62,6 +62,7 @@ pub(super) fn routes() -> Routes {
         .get("/incidents/{id}/log_entries", Observe, log_entries::of_incident)
         .get("/log_entries", Observe, log_entries::list)
         .get("/log_entries/{id}", Observe, log_entries::get)
+        .get("/users/{id}/log_entries", Observe, log_entries::of_user)
 }
 
 /// Maximum number of incidents or alerts in one request.

@@ -116,6 +116,7 @@ impl View<'_> {
             end: layer.end.map(|end| own.to_iso(end)),
             users: layer.users.iter().map(|id| wire::Member { user: self.reference(*id) }).collect(),
             rotation_virtual_start: own.to_iso(layer.rotation_virtual_start),
+            working_days: layer.working_days,
             rotation_turn_length_seconds: layer.turn.as_secs(),
             restrictions: layer.restrictions.iter().map(restriction).collect(),
             rendered_schedule_entries: self.entries(&shifts.unwrap_or_default(), how),

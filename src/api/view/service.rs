@@ -52,10 +52,18 @@ impl View<'_> {
         let open = self.state.open_counts.get(&service.id).copied().unwrap_or_default();
         match (service.disabled, open.triggered, open.acknowledged) {
             (true, _, _) => "disabled",
+            (false, _, _) if self.is_in_maintenance(service) => "maintenance",
             (false, 0, 0) => "active",
             (false, 0, _) => "warning",
             (false, _, _) => "critical",
         }
+    }
+
+    /// A window with a condition lets other alerts page, so it does not count.
+    fn is_in_maintenance(&self, service: &Service) -> bool {
+        let open = self.state.window_ends.iter().rev().take_while(|(end, _)| *end > self.now);
+        open.filter_map(|(_, id)| self.state.windows.get(id))
+            .any(|it| it.is_running(self.now) && it.condition.is_none() && it.covers(service.id))
     }
 
     fn policy_link_boxed(

@@ -117,6 +117,7 @@ fn kind(what: &LogEntryKind) -> &'static str {
         | LogEntryKind::Linked { .. }
         | LogEntryKind::LinkRemoved { .. }
         | LogEntryKind::PrecededByChange { .. }
+        | LogEntryKind::Rated { .. }
         | LogEntryKind::StatusUpdated { .. }
         | LogEntryKind::SubscribersChanged { .. }
         | LogEntryKind::RespondersRequested { .. }

@@ -95,7 +95,7 @@ impl CassandraArchive {
 
 /// The first `max` incidents that were resolved before `before`.
 fn incidents(catalog: &Catalog, before: Timestamp, max: usize) -> Vec<IncidentNumber> {
-    let oldest_first = Sort { by: SortBy::ResolvedAt, descending: false };
+    let oldest_first = Sort { by: SortBy::ResolvedAt, descending: false, then: None };
     let filter = Filter::default();
     let rows = Query::new(&catalog.index, &filter, None).rows(oldest_first, max);
     rows.into_iter().take_while(|row| row.resolved_at < before).map(|row| row.number).collect()

@@ -245,7 +245,7 @@ impl Pace {
             level.delay = self.seconds(&level.delay, 1);
         }
         for heartbeat in team.heartbeats.iter_mut().flatten() {
-            heartbeat.period = self.seconds(&heartbeat.period, PERIOD_MIN);
+            heartbeat.period = heartbeat.period.as_ref().map(|period| self.seconds(period, PERIOD_MIN));
             heartbeat.grace = heartbeat.grace.as_ref().map(|grace| self.seconds(grace, 1));
         }
     }
@@ -327,7 +327,11 @@ mod tests {
         let policies = team.escalation_policies.unwrap();
         assert_eq!(policies[0].levels[0].delay, DurationValue::Seconds(1), "30 s");
         assert_eq!(policies[0].levels[1].delay, DurationValue::Seconds(6), "2 min");
-        assert_eq!(team.heartbeats.unwrap()[0].period, DurationValue::Seconds(10), "no server takes less");
+        assert_eq!(
+            team.heartbeats.unwrap()[0].period,
+            Some(DurationValue::Seconds(10)),
+            "no server takes less"
+        );
         assert_eq!(Pace(0.5).scale(Duration::from_secs(3)), Duration::from_secs(6));
         for (text, understood) in [("2", true), ("0.5", true), ("0", false), ("fast", false), ("-1", false)] {
             assert_eq!(pace(text).is_ok(), understood, "{text}");

@@ -32,10 +32,10 @@ Exit code: 0 if at least one message was sent, 1 if none was.";
 /// message has a code for `pd user verify`.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = TEST_EXAMPLES)]
-pub(super) struct Test {
+pub(in crate::cli) struct Test {
     /// Name, e-mail address or id of the user [default: you]
     #[arg(value_name = "USER")]
-    user: Option<String>,
+    pub(in crate::cli) user: Option<String>,
 }
 
 const VERIFY_EXAMPLES: &str = "\
@@ -84,7 +84,7 @@ fn tone(result: &str) -> Tone {
     }
 }
 
-pub(super) async fn test(session: &mut Session, args: Test) -> anyhow::Result<Exit> {
+pub(in crate::cli) async fn test(session: &mut Session, args: Test) -> anyhow::Result<Exit> {
     session.out.check_columns(&COLUMNS)?;
     let client = session.client().await?;
     let user = lookup::id(&client, Kind::User, args.user.as_deref().unwrap_or("me")).await?;

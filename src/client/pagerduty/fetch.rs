@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::text;
+use crate::client::import::proof::PROVED_FOR;
 use crate::client::{Client, Error, Request, pages};
 use crate::domain::time::Timestamp;
 
@@ -66,7 +67,10 @@ pub async fn fetch(
     for (done, schedule) in (0u64..).zip(&known) {
         progress("schedules", done, known.len() as u64);
         let id = text(&schedule["id"]);
-        let mut whole: Value = client.send(&Request::get(format!("/schedules/{id}"))).await?.json()?;
+        let request = Request::get(format!("/schedules/{id}"))
+            .with("since", now.to_iso())
+            .with("until", now.plus(PROVED_FOR).to_iso());
+        let mut whole: Value = client.send(&request).await?.json()?;
         account.schedules.push(whole["schedule"].take());
         account.overrides.push(overrides(client, id, now).await?);
     }

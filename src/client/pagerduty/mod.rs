@@ -9,23 +9,8 @@ mod services;
 mod shifts;
 mod translate;
 
-use serde_json::Value;
-
 pub use fetch::{Account, fetch};
-pub use translate::{ImportedOverride, TranslatedAccount, translate};
+pub use translate::translate;
 
+use super::import::{id, items, text};
 use crate::wire::configuration::DAYS;
-
-/// A text; empty if it is none.
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-fn id(value: &Value) -> String {
-    text(&value["id"]).to_owned()
-}
-
-/// The items of a list; none if it is none.
-fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}

@@ -4,40 +4,17 @@ use jiff::civil::DateTime;
 use serde_json::Value;
 
 use super::{DAYS, items, text};
+use crate::client::import::layers::{DAY, HOUR, WEEK};
 use crate::domain::schedule::zone::Zone;
 use crate::domain::time::Timestamp;
 use crate::wire::configuration::{DurationValue, Layer, Restriction};
 
-const HOUR: u64 = 3_600;
-const DAY: u64 = 24 * HOUR;
-const WEEK: u64 = 7 * DAY;
 /// Limits of a layer: its users, and the length of its turns in seconds.
 const USERS_MAX: u64 = 100;
 const TURN_MAX: u64 = 366 * DAY;
 const TURN_MIN: u64 = 15 * 60;
 
 const UNREADABLE: &str = "a rule of recurrence that cannot be read";
-
-/// A layer, and its hours in a week.
-#[derive(Clone, PartialEq, Debug)]
-pub(super) struct LayerHours {
-    pub(super) layer: Layer,
-    /// Start, counted from Monday's midnight, and length, in seconds.
-    hours: Vec<(u64, u64)>,
-    since: Timestamp,
-    until: Timestamp,
-}
-
-impl LayerHours {
-    /// Whether users of both may be on call at the same time.
-    pub(super) fn overlaps(&self, other: &Self) -> bool {
-        let ahead = |from: u64, to: u64| (to + WEEK - from) % WEEK;
-        let meet = |a: &(u64, u64), b: &(u64, u64)| ahead(a.0, b.0) < a.1 || ahead(b.0, a.0) < b.1;
-        self.since < other.until
-            && other.since < self.until
-            && self.hours.iter().any(|a| other.hours.iter().any(|b| meet(a, b)))
-    }
-}
 
 /// How shifts follow each other.
 enum ShiftPattern {
@@ -53,11 +30,7 @@ enum ShiftPattern {
 ///
 /// # Errors
 /// The feature of the event that layers do not have.
-pub(super) fn layers(
-    event: &Value,
-    users: &[String],
-    zone: &Zone,
-) -> Result<Vec<Vec<LayerHours>>, &'static str> {
+pub(super) fn layers(event: &Value, users: &[String], zone: &Zone) -> Result<Vec<Vec<Layer>>, &'static str> {
     let at = |name: &str| Timestamp::parse(text(&event[name]["date_time"]));
     let (Some(first), Some(end)) = (at("start_time"), at("end_time")) else {
         return Err("times that cannot be read");
@@ -166,51 +139,38 @@ struct ShiftSeries<'e> {
 }
 
 impl ShiftSeries<'_> {
-    fn build_layer(&self, users: Vec<String>, turn: u64, pace: &ShiftPattern, suffix: &str) -> LayerHours {
+    fn build_layer(&self, users: Vec<String>, turn: u64, pace: &ShiftPattern, suffix: &str) -> Layer {
         let Self { event, first, begins, length } = self;
         let time = begins.time();
         let part = |number: i8| u64::from(number.unsigned_abs());
-        let midnight = part(time.hour()) * HOUR + part(time.minute()) * 60 + part(time.second());
         let weekday = |after: u64| (part(begins.weekday().to_monday_zero_offset()) + after) % 7;
         let restriction = |day: Option<u64>| Restriction {
             day: day.and_then(|day| DAYS.get(usize::try_from(day).ok()?)).map(|day| (*day).to_owned()),
             start: time.strftime("%H:%M:%S").to_string(),
             duration: DurationValue::Seconds((*length).min(WEEK)),
         };
-        let on = |days: &[u64]| days.iter().map(|day| (weekday(*day) * DAY + midnight, *length)).collect();
-        let (restrictions, hours) = match pace {
-            ShiftPattern::Continuous(_) => (Vec::new(), vec![(0, WEEK)]),
-            ShiftPattern::Daily => (vec![restriction(None)], on(&[0, 1, 2, 3, 4, 5, 6])),
-            ShiftPattern::Weekly(days) => {
-                (days.iter().map(|day| restriction(Some(weekday(*day)))).collect(), on(days))
-            }
+        let restrictions = match pace {
+            ShiftPattern::Continuous(_) => Vec::new(),
+            ShiftPattern::Daily => vec![restriction(None)],
+            ShiftPattern::Weekly(days) => days.iter().map(|day| restriction(Some(weekday(*day)))).collect(),
         };
         let since = event["effective_since"].as_str();
         let until = event["effective_until"].as_str();
-        LayerHours {
-            layer: Layer {
-                name: format!("{}{suffix}", text(&event["name"])),
-                users,
-                rotation_start: first.to_iso(),
-                turn: DurationValue::Seconds(turn),
-                start: since.map(str::to_owned),
-                end: until.map(str::to_owned),
-                restrictions,
-            },
-            hours,
-            since: since.and_then(Timestamp::parse).unwrap_or(Timestamp::MIN),
-            until: until.and_then(Timestamp::parse).unwrap_or(Timestamp::MAX),
+        Layer {
+            name: format!("{}{suffix}", text(&event["name"])),
+            users,
+            rotation_start: first.to_iso(),
+            turn: DurationValue::Seconds(turn),
+            start: since.map(str::to_owned),
+            end: until.map(str::to_owned),
+            restrictions,
+            working_days: false,
         }
     }
 
     /// Turns change within a week: each day has its own order of users, which repeats after some weeks. Days with the
     /// same order form one layer.
-    fn layers_by_day(
-        &self,
-        users: &[String],
-        each: u64,
-        days: &[u64],
-    ) -> Result<Vec<LayerHours>, &'static str> {
+    fn layers_by_day(&self, users: &[String], each: u64, days: &[u64]) -> Result<Vec<Layer>, &'static str> {
         let next = days.iter().skip(1).copied().chain(days.first().map(|first| first + 7));
         if days.iter().zip(next).any(|(day, next)| (next - day) * DAY < self.length) {
             return Err("shifts that begin before the one before has ended");
@@ -265,7 +225,7 @@ mod tests {
         });
         let users: Vec<String> = users.chars().map(String::from).collect();
         let found = layers(&event, &users, &Zone::named("Europe/Berlin").unwrap())?;
-        let line = |LayerHours { layer, .. }: LayerHours| {
+        let line = |layer: Layer| {
             let DurationValue::Seconds(turn) = layer.turn else { panic!("{layer:?}") };
             let when = layer.restrictions.iter().map(|it| {
                 let DurationValue::Seconds(length) = it.duration else { panic!("{it:?}") };

@@ -5,28 +5,22 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::rotation::{self, LayerHours};
-use super::translate::{ImportedOverride, Translator};
+use super::rotation;
+use super::translate::Translator;
 use super::{id, items, text};
+use crate::client::import::layers::overlap;
+use crate::client::import::{ImportedOverride, Shift};
 use crate::domain::schedule::zone::Zone;
 use crate::domain::time::Timestamp;
-use crate::wire::configuration::Schedule;
+use crate::wire::configuration::{Layer, Schedule};
 
 /// One of the resulting schedules.
 struct SchedulePart {
     zone: String,
-    turns: Vec<LayerHours>,
+    turns: Vec<Layer>,
     /// The ids of its rotations, each with the users that it has of it.
     rotations: Vec<(String, Vec<String>)>,
     overrides: Vec<Shift>,
-}
-
-/// A single shift.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-struct Shift {
-    start: Timestamp,
-    end: Timestamp,
-    user: String,
 }
 
 /// The schedules that one becomes. Overrides are collected in the translator.
@@ -88,7 +82,7 @@ pub(super) fn schedules(it: &mut Translator, schedule: &Value, now: Timestamp) -
             description: schedule["description"].as_str().filter(|it| !it.is_empty()).map(str::to_owned),
             time_zone: part.zone,
             teams: Some(teams.clone()),
-            layers: part.turns.into_iter().map(|it| it.layer).collect(),
+            layers: part.turns,
         });
     }
     let more: Vec<String> = found.iter().skip(1).map(|it| format!("`{}`", it.name)).collect();
@@ -109,7 +103,7 @@ fn turns(
     what: &str,
     own_zone: &str,
     now: Timestamp,
-) -> Result<Vec<(String, Vec<LayerHours>)>, String> {
+) -> Result<Vec<(String, Vec<Layer>)>, String> {
     let mut found = Vec::new();
     for event in items(&rotation["events"]) {
         if event["effective_until"].as_str().and_then(Timestamp::parse).is_some_and(|end| end <= now) {
@@ -146,12 +140,12 @@ fn turns(
 }
 
 /// Adds layers to the first schedule of this time zone in which nobody else is on call at that time.
-fn add_layers(parts: &mut Vec<SchedulePart>, rotation: &str, zone: &str, turns: Vec<LayerHours>) {
-    let users = turns.iter().flat_map(|it| it.layer.users.clone()).collect();
+fn add_layers(parts: &mut Vec<SchedulePart>, rotation: &str, zone: &str, turns: Vec<Layer>) {
+    let users = turns.iter().flat_map(|it| it.users.clone()).collect();
     let of = (rotation.to_owned(), users);
     let free = |part: &&mut SchedulePart| {
         part.zone.eq_ignore_ascii_case(zone)
-            && !part.turns.iter().any(|known| turns.iter().any(|turns| turns.overlaps(known)))
+            && !part.turns.iter().any(|known| turns.iter().any(|turns| overlap(turns, known)))
     };
     match parts.iter_mut().find(free) {
         Some(part) => {
@@ -230,4 +224,20 @@ fn overrides(
             _ => it.skip(what, "an override of a rotation that is over"),
         }
     }
+}
+
+/// Who PagerDuty says is on call, in a schedule of either kind.
+pub(super) fn rendered(it: &Translator, schedule: &Value) -> Option<Vec<Shift>> {
+    let (layered, other) = (
+        &schedule["final_schedule"]["rendered_schedule_entries"],
+        &schedule["final_schedule"]["computed_shift_assignments"],
+    );
+    let shift = |start, end, user: &Value| {
+        Shift::of(start, end, it.emails.get(user.as_str()?).map_or(text(user), String::as_str))
+    };
+    let shifts = items(layered).filter_map(|it| shift(&it["start"], &it["end"], &it["user"]["id"]));
+    let shifts = shifts.chain(
+        items(other).filter_map(|it| shift(&it["start_time"], &it["end_time"], &it["member"]["user_id"])),
+    );
+    (layered.is_array() || other.is_array()).then(|| shifts.collect())
 }

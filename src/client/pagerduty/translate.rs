@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::{Account, DAYS, id, items, services, shifts, text};
 use crate::address;
+use crate::client::import::{ImportedOverride, SourceSchedule, TranslatedAccount};
 use crate::domain::channel::Channel;
 use crate::domain::time::Timestamp;
 use crate::wire::configuration::{
@@ -19,26 +20,6 @@ use crate::wire::configuration::{
 const TARGETS_MAX: usize = 10;
 /// Roles in a team.
 const ROLES: [&str; 3] = ["manager", "responder", "observer"];
-
-#[derive(Clone, PartialEq, Debug, Default)]
-pub struct TranslatedAccount {
-    pub configuration: Configuration,
-    /// Current and future overrides: configuration files do not hold them.
-    pub overrides: Vec<ImportedOverride>,
-    /// What is not imported, and why, in sentences.
-    pub skipped: Vec<String>,
-}
-
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ImportedOverride {
-    pub schedule: String,
-    /// An e-mail address.
-    pub user: String,
-    /// ISO 8601.
-    pub start: String,
-    /// ISO 8601.
-    pub end: String,
-}
 
 /// Names by id, and what the translation collects.
 pub(super) struct Translator {
@@ -101,7 +82,13 @@ pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
     };
     let mut overrides = it.overrides(account);
     overrides.append(&mut it.collected_overrides);
-    TranslatedAccount { configuration, overrides, skipped: it.skipped }
+    let schedules = account.schedules.iter().chain(&account.shift_based).filter_map(|schedule| {
+        let name = it.schedules.get(&id(schedule))?;
+        let names =
+            iter::once(name).chain(it.beside.get(&id(schedule)).into_iter().flatten()).cloned().collect();
+        Some(SourceSchedule { names, shifts: shifts::rendered(&it, schedule)?, caveats: Vec::new() })
+    });
+    TranslatedAccount { configuration, overrides, schedules: schedules.collect(), skipped: it.skipped }
 }
 
 /// Schedules that policies name but the API did not return, each once.
@@ -299,6 +286,7 @@ impl Translator {
             }
         });
         Some(Layer {
+            working_days: false,
             rotation_start: text(&layer["rotation_virtual_start"]).to_owned(),
             turn: DurationValue::Seconds(layer["rotation_turn_length_seconds"].as_u64().unwrap_or_default()),
             start: layer["start"].as_str().map(str::to_owned),

@@ -9,6 +9,7 @@ pub mod explanation;
 mod level;
 mod not_paged;
 pub mod reachability;
+pub mod report;
 pub mod simulation;
 mod spans;
 

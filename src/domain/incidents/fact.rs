@@ -13,6 +13,7 @@ use crate::domain::change_event::ChangeEvent;
 use crate::domain::command::CommandResult;
 use crate::domain::directions::RequestResult;
 use crate::domain::event::{DedupKey, EventAddress, EventExcerpt};
+use crate::domain::forward::queue::Progress;
 use crate::domain::heartbeat::{Heartbeat, LastPing};
 use crate::domain::id::{
     CalendarId, ContactMethodId, EscalationRuleId, FeedId, HeartbeatId, IdKey, IncidentNumber, IntegrationId,
@@ -671,6 +672,18 @@ pub enum Fact {
     /// `pd` noticed that it had been down: pings that are missing from that time mean nothing.
     OutageNoticed {
         until: Timestamp,
+    },
+    /// From format 5 on.
+    IncidentRated {
+        number: IncidentNumber,
+        user: UserId,
+        worth_it: bool,
+        at: Timestamp,
+    },
+    /// From format 5 on.
+    ForwardAdvanced {
+        progress: Box<Progress>,
+        at: Timestamp,
     },
 }
 

@@ -15,7 +15,9 @@ use crate::domain::audit::Change;
 use crate::domain::change_event::ChangeEvent;
 use crate::domain::command::CommandResult;
 use crate::domain::directions::RequestResult;
+use crate::domain::forward::queue::{QueueStatus, QueuedEvent};
 use crate::domain::heartbeat::Heartbeat;
+use crate::domain::id::ObjectId;
 use crate::domain::id::{EscalationRuleId, ScheduleId};
 use crate::domain::incident::Incident;
 use crate::domain::maintenance::MaintenanceWindow;
@@ -102,6 +104,10 @@ pub enum Record {
     ChangeEvent(Arc<ChangeEvent>),
     /// From format 5 on.
     RequestResult(Arc<RequestResult>),
+    /// From format 5 on.
+    ForwardQueue(ObjectId, QueueStatus),
+    /// With its number. From format 5 on.
+    ForwardEvent(ObjectId, u64, Arc<QueuedEvent>),
 }
 
 /// Totals since the installation was set up.
@@ -194,6 +200,11 @@ fn remaining_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ 
         .chain(audit)
         .chain(state.change_events.values().flatten().cloned().map(Record::ChangeEvent))
         .chain(state.request_results.values().cloned().map(Record::RequestResult))
+        .chain(state.forward_queues.iter().flat_map(|(id, queue)| {
+            let events =
+                queue.events.iter().map(|(number, it)| Record::ForwardEvent(*id, *number, Arc::clone(it)));
+            std::iter::once(Record::ForwardQueue(*id, queue.status.clone())).chain(events)
+        }))
 }
 
 /// Rebuilds the state with all its indices.
@@ -284,6 +295,10 @@ fn insert_record(state: &mut State, record: Record) {
         Record::ShiftWatch(id, watch) => evolve::set_shift_watch(state, id, Some(watch)),
         Record::ChangeEvent(change) => evolve::record_change_event(state, change),
         Record::RequestResult(result) => evolve::record_request(state, result),
+        Record::ForwardQueue(id, status) => state.forward_queues.entry(id).or_default().status = status,
+        Record::ForwardEvent(id, number, event) => {
+            state.forward_queues.entry(id).or_default().events.insert(number, event);
+        }
         Record::Audited(change) => {
             state.audit_total = change.number;
             state.audit.push_back(change);

@@ -14,6 +14,8 @@ use crate::domain::change_event::ChangeEvent;
 use crate::domain::command::CommandResult;
 use crate::domain::directions::RequestResult;
 use crate::domain::event::{DedupKey, EventAddress};
+use crate::domain::forward::Forward;
+use crate::domain::forward::queue::Queue;
 use crate::domain::heartbeat::Heartbeat;
 use crate::domain::id::{
     EscalationRuleId, HeartbeatId, IdKey, IncidentNumber, IntegrationId, MaintenanceWindowId, ObjectId,
@@ -134,6 +136,8 @@ pub struct State {
     /// When each of them is checked again.
     pub shift_timers: OrdSet<(Timestamp, ScheduleId)>,
     pub webhooks: Table<WebhookSubscription>,
+    pub forwards: Table<Forward>,
+    pub forward_queues: OrdMap<ObjectId, Queue>,
     /// Changes of the configuration, oldest first.
     pub audit: Vector<Arc<Change>>,
     /// Changes ever recorded.
@@ -146,6 +150,7 @@ pub struct State {
 pub enum StoredObject {
     Webhook(WebhookSubscription),
     TeamChannel(TeamChannel),
+    Forward(Forward),
 }
 
 impl StoredObject {
@@ -153,6 +158,7 @@ impl StoredObject {
         match self {
             Self::Webhook(it) => it,
             Self::TeamChannel(it) => it,
+            Self::Forward(it) => it,
         }
     }
 }
@@ -236,6 +242,7 @@ impl State {
             Kind::Heartbeat => &self.heartbeats,
             Kind::Window => &self.windows,
             Kind::Webhook => &self.webhooks,
+            Kind::Forward => &self.forwards,
             Kind::Calendar => &self.calendars,
             Kind::Feed => &self.feeds,
             Kind::Token => &self.tokens,
@@ -249,6 +256,7 @@ impl State {
             Kind::Webhook => {
                 Box::new(self.webhooks.values().map(|it| Box::new(StoredObject::Webhook((**it).clone()))))
             }
+            Kind::Forward => Box::new(self.forwards.values().map(|it| (**it).clone().stored())),
             Kind::TeamChannel => Box::new(self.team_channels.values().map(|it| (**it).clone().stored())),
             Kind::User
             | Kind::Team
@@ -301,12 +309,16 @@ impl State {
     /// The objects that get messages.
     pub fn subscribers(&self) -> impl Iterator<Item = (ObjectId, &dyn Subscriber)> {
         let webhooks = self.webhooks.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber));
-        webhooks.chain(self.team_channels.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber)))
+        let forwards = self.forwards.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber));
+        webhooks
+            .chain(forwards)
+            .chain(self.team_channels.iter().map(|(id, it)| (*id, &**it as &dyn Subscriber)))
     }
 
     pub fn subscriber(&self, id: ObjectId) -> Option<&dyn Subscriber> {
         let webhook = self.webhooks.get(&id).map(|it| &**it as &dyn Subscriber);
-        webhook.or_else(|| self.team_channels.get(&id).map(|it| &**it as &dyn Subscriber))
+        let forward = || self.forwards.get(&id).map(|it| &**it as &dyn Subscriber);
+        webhook.or_else(forward).or_else(|| self.team_channels.get(&id).map(|it| &**it as &dyn Subscriber))
     }
 
     /// The objects that were created, changed or deleted since, in the order of their kinds.

@@ -51,6 +51,9 @@ pub struct LayerFields {
     /// At most 28.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restrictions: Vec<Restriction>,
+    /// `None`: unchanged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub working_days: Option<bool>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -97,8 +97,15 @@ impl Layer {
         let first = zone.civil(self.rotation_virtual_start);
         let days = i64::try_from(self.turn.as_secs() / DAY).unwrap_or(i64::MAX).max(1);
         let since = first.date().duration_until(zone.civil(at).date()).as_hours() / 24;
+        let weekday = i64::from(first.weekday().to_monday_zero_offset());
+        let since = if self.working_days { since * 5 / 7 } else { since };
         let handoff = |number: i64| {
-            let civil = first.checked_add(number.saturating_mul(days).days());
+            let mut after = number.saturating_mul(days);
+            if self.working_days {
+                let from_monday = after + weekday.min(4);
+                after = from_monday.div_euclid(5) * 7 + from_monday.rem_euclid(5) - weekday;
+            }
+            let civil = first.checked_add(after.days());
             civil.map_or(Timestamp::MAX, |civil| zone.instant(civil))
         };
         // The date alone may be off by one, because the handoff is at some time of the day.

@@ -146,6 +146,9 @@ pub struct Layer {
     /// When it serves; empty: always.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restrictions: Vec<Restriction>,
+    /// Whether turns count Monday to Friday only; a weekend belongs to the turn of its Friday. From format 5 on.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub working_days: bool,
 }
 
 /// A part of the day or of the week in which a layer serves.

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::envelope::named;
 use super::incident::{Hold, Urgency};
 use super::reference::{Reference, ReferenceInput};
+use crate::fields::is_default;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -27,6 +28,9 @@ pub struct EventRule {
     /// Only in responses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counts: Option<RuleCounts>,
+    /// Only record what it would do.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shadow: bool,
 }
 
 named! { Kind::EventRule: EventRule; }
@@ -70,6 +74,9 @@ pub struct RuleCounts {
     /// ISO 8601.
     #[serde(default)]
     pub last_at: Option<String>,
+    /// Number of events that it matched in shadow.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shadowed: u64,
 }
 
 /// The body of `POST /event_rules/test`: an event as it would be sent to `/v2/enqueue`.

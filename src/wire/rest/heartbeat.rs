@@ -18,7 +18,7 @@ pub struct Heartbeat {
     pub key: String,
     /// The URL for pings.
     pub url: String,
-    /// Seconds.
+    /// Seconds; 0 with `cron`.
     pub period: u64,
     /// Seconds.
     pub grace: u64,
@@ -40,6 +40,12 @@ pub struct Heartbeat {
     /// Duration of the latest run in seconds.
     #[serde(default)]
     pub took: Option<f64>,
+    /// When pings are expected, instead of a period: `0 6-23 * * *`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cron: Option<String>,
+    /// Of `cron`. Default: UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
 }
 
 named! { Kind::Heartbeat: Heartbeat, HeartbeatUpdate; }
@@ -74,4 +80,10 @@ pub struct HeartbeatUpdate {
     pub max_runtime: Option<Option<u64>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<bool>,
+    /// When pings are expected, instead of a period: `0 6-23 * * *`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cron: Option<String>,
+    /// Of `cron`. Default: UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
 }

@@ -54,6 +54,9 @@ pub struct Layer {
     pub rendered_schedule_entries: Vec<Entry>,
     #[serde(default)]
     pub rendered_coverage_percentage: Option<f64>,
+    /// An addition of `pd`: turns count Monday to Friday only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub working_days: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -171,6 +174,9 @@ pub struct LayerUpdate {
     pub rotation_turn_length_seconds: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restrictions: Option<Vec<Restriction>>,
+    /// Omitted: unchanged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub working_days: Option<bool>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -11,6 +11,8 @@ use super::user::Role;
 pub enum Scope {
     Full,
     Read,
+    /// Read, with the texts of senders marked: for AI agents. From format 5 on.
+    Agent,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -123,7 +123,10 @@ async fn each_order_has_two_directions() {
                     expected.reverse();
                 }
                 for max in 0..6 {
-                    let rows = archive.rows(&Filter::default(), Sort { by, descending }, max).await.unwrap();
+                    let rows = archive
+                        .rows(&Filter::default(), Sort { by, descending, then: None }, max)
+                        .await
+                        .unwrap();
                     let got: Vec<_> = rows.iter().map(|row| row.number).collect();
                     assert_eq!(got, expected[..max.min(4)], "{by:?} {descending} {max}");
                 }

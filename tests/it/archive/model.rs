@@ -79,7 +79,12 @@ fn filter() -> impl Strategy<Value = Filter> {
 
 fn sort() -> impl Strategy<Value = Sort> {
     let by = prop_oneof![Just(SortBy::Number), Just(SortBy::ResolvedAt), Just(SortBy::Urgency)];
-    (by, any::<bool>()).prop_map(|(by, descending)| Sort { by, descending })
+    let field = (by, any::<bool>());
+    (field.clone(), proptest::option::of(field)).prop_map(|((by, descending), then)| Sort {
+        by,
+        descending,
+        then,
+    })
 }
 
 fn step() -> impl Strategy<Value = Step> {

@@ -83,13 +83,17 @@ fn process_missing(draft: &mut Draft, id: HeartbeatId) {
     }
     draft.emit(Fact::HeartbeatMissed { id, at: draft.now });
     let last = heartbeat.beat.last.as_ref().map_or(heartbeat.created_at, |last| last.at);
-    let (period, grace) = (heartbeat.period.as_secs(), heartbeat.grace.as_secs());
+    let grace = heartbeat.grace.as_secs();
+    let expected = match &heartbeat.cron {
+        Some(cron) => format!("at `{}` in {}", cron.expression, cron.time_zone),
+        None => format!("every {} s", heartbeat.period.as_secs()),
+    };
     let details = match heartbeat.beat.started_at {
         Some(at) if heartbeat.max_runtime.is_some() => {
             format!("it started at {at} and has not reported its end")
         }
         Some(_) | None => {
-            format!("the last ping was at {last}; one is expected every {period} s, at most {grace} s late")
+            format!("the last ping was at {last}; one is expected {expected}, at most {grace} s late")
         }
     };
     open_incident(draft, &heartbeat, &format!("heartbeat {} is missing", heartbeat.name), details.into());

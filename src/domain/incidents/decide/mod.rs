@@ -42,7 +42,7 @@ pub use command::keeps_administrator;
 pub use event::CLOCK_SKEW_MAX;
 pub use event_dry_run::{EventDryRun, dry_run_event};
 pub use page::page_steps;
-pub use rules::{RuleResult, RuleStep};
+pub use rules::{RuleResult, RuleStep, try_rule};
 pub use timers::TIMERS_MAX;
 
 #[derive(Clone, PartialEq, Debug)]

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 
 use super::draft::Draft;
+use crate::domain::event::RawBody;
 use crate::domain::event::{DedupKey, Event, EventAction, Severity, ellipsis};
 use crate::domain::expression::Fields;
 use crate::domain::id::IncidentNumber;
 use crate::domain::id::{IntegrationId, PriorityId};
 use crate::domain::incident::Agent;
+use crate::domain::incident::Alert;
 use crate::domain::incidents::fact::Fact;
 use crate::domain::incidents::state::State;
 use crate::domain::rule::{AmendedFields, Field, Rule, RuleCount, RuleEffect, RuleRef, RuleScope};
+use crate::domain::service::RoutingKey;
 use crate::domain::service::Service;
 
 const DEDUP_KEY_CHARS_MAX: usize = 255;
@@ -34,6 +37,7 @@ pub(super) struct RulesResult {
     pub(super) notes: Vec<Arc<str>>,
     pub(super) applied: Vec<(RuleRef, Vec<RuleEffect>)>,
     pub(super) dropped_by: Option<RuleRef>,
+    integration: IntegrationId,
     fields: Option<Fields>,
 }
 
@@ -66,7 +70,7 @@ pub enum RuleResult {
 }
 
 impl RulesResult {
-    fn unchanged(service: &Arc<Service>, event: &Event) -> Self {
+    fn unchanged(service: &Arc<Service>, integration: IntegrationId, event: &Event) -> Self {
         Self {
             service: service.clone(),
             dedup_key: event.dedup_key.clone(),
@@ -77,6 +81,7 @@ impl RulesResult {
             notes: Vec::new(),
             applied: Vec::new(),
             dropped_by: None,
+            integration,
             fields: None,
         }
     }
@@ -84,15 +89,15 @@ impl RulesResult {
     /// All fields of the event, with the changes by rules.
     pub(super) fn fields(&mut self, event: &Event) -> &Fields {
         let service = &self.service;
-        self.fields.get_or_insert_with(|| event_fields(service, None, event))
+        self.fields.get_or_insert_with(|| event_fields(service, self.integration, event))
     }
 }
 
-fn event_fields(service: &Service, integration: Option<IntegrationId>, event: &Event) -> Fields {
+fn event_fields(service: &Service, integration: IntegrationId, event: &Event) -> Fields {
     let mut fields = Fields::of_body(&event.body.0);
     fields.set("dedup_key", &event.dedup_key.0);
     fields.set("service", &service.name);
-    if let Some(integration) = integration.and_then(|id| service.integration(id)) {
+    if let Some(integration) = service.integration(integration) {
         fields.set("integration", &integration.name);
     }
     fields
@@ -106,14 +111,14 @@ pub(super) fn evaluate(
     event: &Event,
     mut trace: Option<&mut Vec<RuleStep>>,
 ) -> RulesResult {
-    let mut judged = RulesResult::unchanged(service, event);
+    let mut judged = RulesResult::unchanged(service, integration, event);
     if draft.state.rules.is_empty() {
         return judged;
     }
     for global in [true, false] {
         let scope = if global { RuleScope::Global } else { RuleScope::Service(judged.service.id) };
         let Some(rules) = draft.state.rules.get(&scope).cloned() else { continue };
-        judged.fields.get_or_insert_with(|| event_fields(service, Some(integration), event));
+        judged.fields.get_or_insert_with(|| event_fields(service, integration, event));
         evaluate_list(draft, &mut judged, scope, &rules, event, &mut trace);
         if judged.dropped_by.is_some() {
             break;
@@ -134,13 +139,30 @@ fn evaluate_list(
     for rule in rules {
         let outcome = if stopped {
             RuleResult::Skipped
+        } else if rule.shadow {
+            let mut scratch = RulesResult {
+                fields: judged.fields.clone(),
+                ..RulesResult::unchanged(&judged.service, judged.integration, event)
+            };
+            match evaluate_rule(&draft.state, &mut scratch, scope, rule, event.action) {
+                RuleResult::Applied(effects) => RuleResult::Applied(vec![RuleEffect::Shadowed(effects)]),
+                other => other,
+            }
         } else {
             evaluate_rule(&draft.state, judged, scope, rule, event.action)
         };
         let name = || RuleRef { scope, name: rule.name.clone() };
         match &outcome {
             RuleResult::Applied(effects) => {
-                stopped = rule.stop || judged.dropped_by.is_some() || effects.iter().any(is_route);
+                if rule.shadow && event.action == EventAction::Trigger {
+                    draft.count_rule(
+                        name(),
+                        RuleCount { shadowed: 1, last_at: draft.now, ..RuleCount::default() },
+                    );
+                }
+                stopped = (rule.stop && !rule.shadow)
+                    || judged.dropped_by.is_some()
+                    || effects.iter().any(is_route);
                 if !effects.is_empty() {
                     judged.applied.push((name(), effects.clone()));
                 }
@@ -163,6 +185,40 @@ fn evaluate_list(
             None => {}
         }
     }
+}
+
+/// What a rule would have done to an event of an alert, if it had counted. A new rule sees what the others made of it.
+pub fn try_rule(
+    state: &State,
+    scope: RuleScope,
+    rule: &Rule,
+    service: &Arc<Service>,
+    alert: &Alert,
+    body: &str,
+) -> RuleResult {
+    let event = Event {
+        address: alert.first,
+        accepted_at: alert.created_at,
+        sent_as: None,
+        routing_key: RoutingKey::from_random([0; 16]),
+        action: EventAction::Trigger,
+        dedup_key: alert.dedup_key.clone(),
+        digest: Some(alert.digest.clone()),
+        assumptions: None,
+        body: RawBody(body.to_owned().into()),
+        directions: None,
+    };
+    let first = state.integration(alert.integration).map_or(service, |(service, _)| service);
+    let mut fields = event_fields(first, alert.integration, &event);
+    if scope != RuleScope::Global {
+        fields.set("service", &service.name);
+    }
+    if !state.rules.get(&scope).is_some_and(|all| all.iter().any(|it| it.name == rule.name)) {
+        fields.amend(alert.amended.as_deref());
+    }
+    let mut judged =
+        RulesResult { fields: Some(fields), ..RulesResult::unchanged(service, alert.integration, &event) };
+    evaluate_rule(state, &mut judged, scope, rule, event.action)
 }
 
 fn is_route(effect: &RuleEffect) -> bool {

@@ -98,6 +98,7 @@ fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
             | Kind::EventRule
             | Kind::Window
             | Kind::Webhook
+            | Kind::Forward
             | Kind::Feed
             | Kind::Token
             | Kind::Priority => {}

@@ -2,6 +2,7 @@
 
 mod action;
 mod config;
+mod forward;
 mod holds;
 mod incident;
 mod index_keys;
@@ -39,6 +40,7 @@ pub use timeline::TIMELINE_MAX;
 
 /// Applies one fact and updates every index. Must be deterministic: times, users and ids come from the fact.
 pub fn evolve(state: &mut State, fact: &Fact) {
+    forward::enqueue(state, fact);
     match *fact {
         Fact::Founded { id_key, at, fallback_user } => {
             state.account.get_or_insert(Account { id_key, founded_at: at, fallback_user, epoch: 0 });
@@ -219,6 +221,12 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             let what =
                 LogEntryKind::PrecededByChange { summary: summary.clone(), href: href.clone(), made_at };
             change(state, number, at, |incident| write(incident, at, Agent::Integration(integration), what));
+        }
+        Fact::IncidentRated { number, user, worth_it, at } => change(state, number, at, |incident| {
+            write(incident, at, Agent::User(user), LogEntryKind::Rated { worth_it });
+        }),
+        Fact::ForwardAdvanced { ref progress, at } => {
+            state.forward_queues.entry(progress.forward).or_default().advance(progress, at)
         }
         Fact::AlertsMoved { from, to, by, at } => merge::move_alerts(state, from, to, by, at),
         Fact::AlertsReturned { from, to, by, at } => merge::return_alerts(state, from, to, by, at),

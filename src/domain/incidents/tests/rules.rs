@@ -113,7 +113,14 @@ fn a_global_rule_routes_and_the_target_decides_on() {
     let db = service_id(&world, "db");
     let set = |scope, actions: Actions| Operation::SetRules {
         scope,
-        rules: vec![Rule { name: "r".into(), condition: None, disabled: false, stop: false, actions }],
+        rules: vec![Rule {
+            shadow: false,
+            name: "r".into(),
+            condition: None,
+            disabled: false,
+            stop: false,
+            actions,
+        }],
     };
     let route = |to| Actions { route: Some(to), ..Actions::default() };
     assert_rejected(&mut world, set(RuleScope::Service(db), route(db)), "only a global rule may route");

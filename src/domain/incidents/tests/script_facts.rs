@@ -42,6 +42,7 @@ pub(super) fn fact(world: &World, fact: &Fact) -> Option<String> {
 
 fn effect(world: &World, effect: &RuleEffect) -> String {
     match effect {
+        RuleEffect::Shadowed(_) => "in shadow".to_owned(),
         RuleEffect::Dropped => "dropped".to_owned(),
         RuleEffect::Suppressed => "suppressed".to_owned(),
         RuleEffect::Paused(wait) => format!("paused {}s", wait.as_secs()),

@@ -45,6 +45,7 @@ pub(super) fn set_up(world: &mut World, what: &str, rest: &str) {
             key: key_of(words[0]),
             service: world.service,
             fields: HeartbeatChange {
+                cron: None,
                 name: Some(words[0].into()),
                 period: duration(words[1]),
                 grace: duration(words[2]),
@@ -88,8 +89,14 @@ pub(super) fn rule(world: &World, text: &str) -> Rule {
         Some((name, condition)) => (name, Some(Condition::new(condition))),
         None => (head, None),
     };
-    let mut rule =
-        Rule { name: name.into(), condition, disabled: false, stop: false, actions: Actions::default() };
+    let mut rule = Rule {
+        shadow: false,
+        name: name.into(),
+        condition,
+        disabled: false,
+        stop: false,
+        actions: Actions::default(),
+    };
     for action in actions.split(", ") {
         let (word, rest) = action.split_once(' ').unwrap_or((action, ""));
         let actions = &mut rule.actions;

@@ -86,6 +86,7 @@ pub(in crate::domain) fn level(minutes: u64, users: &[UserId]) -> EscalationRule
 /// A layer whose users take turns from the start.
 pub(in crate::domain) fn layer(users: &[UserId], turn: Duration) -> LayerFields {
     LayerFields {
+        working_days: None,
         id: None,
         name: Some("all".into()),
         start: START,

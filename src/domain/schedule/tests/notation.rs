@@ -92,6 +92,7 @@ fn layer(zone: &Zone, id: LayerId, text: &str) -> Layer {
     let mut words: Vec<&str> = rest.split_whitespace().collect();
     let turn = duration(words.remove(0));
     let mut layer = Layer {
+        working_days: false,
         id,
         name: text.into(),
         start: Timestamp::EPOCH,

@@ -43,6 +43,7 @@ fn layers() -> impl Strategy<Value = Vec<Layer>> {
             let users: Vec<usize> = users;
             let length: Option<u64> = length;
             Layer {
+                working_days: turn % (24 * HOUR) == 0 && n == 1,
                 id: LayerId(IdKey([3, 4]).object_id(n)),
                 name: "layer".into(),
                 start: at(start),

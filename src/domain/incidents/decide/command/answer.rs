@@ -53,6 +53,7 @@ fn check_answer(incidents: &[IncidentNumber], operation: &Operation) -> Result<(
         Operation::UpdateIncidents(changes) => changes.iter().all(|change| is_meant(&change.number)),
         Operation::Snooze { incidents, .. } => incidents.iter().all(is_meant),
         Operation::AddNote { incident, .. }
+        | Operation::RateIncident { incident, .. }
         | Operation::UpdateStatus { incident, .. }
         | Operation::RequestResponders { incident, .. }
         | Operation::ReplyToRequest { incident, .. } => is_meant(incident),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::check::{self, Errors, LABEL_MAX};
 use crate::domain::command::{CommandOutput, Rejection};
+use crate::domain::format::MOVING_IN;
 use crate::domain::heartbeat::{Health, Heartbeat, HeartbeatChange, HeartbeatState, NewHeartbeat};
 use crate::domain::id::HeartbeatId;
 use crate::domain::incident::{Agent, ResolveReason};
@@ -21,7 +22,7 @@ pub(super) fn create(draft: &mut Draft, new: &NewHeartbeat) -> Result<CommandOut
     let service = check::find::<Service>(draft, new.service)?.id;
     let mut errors = Errors::default();
     errors.unless(new.fields.name.is_some(), || "name cannot be empty: give the heartbeat a name".to_owned());
-    errors.unless(new.fields.period.is_some(), || {
+    errors.unless(new.fields.period.is_some() || new.fields.cron.is_some(), || {
         "period cannot be empty: give the number of seconds between two pings".to_owned()
     });
     errors.room::<Heartbeat>(draft, HEARTBEATS_MAX);
@@ -31,7 +32,7 @@ pub(super) fn create(draft: &mut Draft, new: &NewHeartbeat) -> Result<CommandOut
     errors.into_invalid()?;
     check_change(draft, None, &new.fields)?;
     let object = check::next_object_id(draft)?;
-    let period = new.fields.period.unwrap_or(PERIOD_MIN);
+    let period = new.fields.period.unwrap_or_default();
     let bare = Heartbeat {
         id: HeartbeatId(object),
         service,
@@ -39,6 +40,7 @@ pub(super) fn create(draft: &mut Draft, new: &NewHeartbeat) -> Result<CommandOut
         key: new.key,
         period,
         grace: Heartbeat::default_grace(period),
+        cron: None,
         max_runtime: None,
         paused: false,
         created_at: draft.now,
@@ -78,9 +80,11 @@ pub(super) fn update(
 }
 
 fn apply_change(mut heartbeat: Heartbeat, change: &HeartbeatChange) -> Heartbeat {
-    let HeartbeatChange { name, period, grace, max_runtime, paused } = change.clone();
+    let HeartbeatChange { name, period, grace, max_runtime, paused, cron } = change.clone();
     heartbeat.name = name.unwrap_or(heartbeat.name);
-    heartbeat.period = period.unwrap_or(heartbeat.period);
+    if period.is_some() || cron.is_some() {
+        (heartbeat.period, heartbeat.cron) = (period.unwrap_or_default(), cron);
+    }
     heartbeat.grace = grace.unwrap_or(heartbeat.grace);
     heartbeat.max_runtime = max_runtime.unwrap_or(heartbeat.max_runtime);
     heartbeat.paused = paused.unwrap_or(heartbeat.paused);
@@ -98,6 +102,14 @@ fn check_change(draft: &Draft, id: Option<HeartbeatId>, change: &HeartbeatChange
     }
     if let Some(period) = change.period {
         errors.duration("period", period, PERIOD_MIN, YEAR);
+    }
+    if let Some(cron) = &change.cron {
+        check::format(draft, MOVING_IN)?;
+        check::time_zone(&cron.time_zone, &mut errors);
+        errors.unless(change.period.is_none(), || "period and cron exclude each other: give one".to_owned());
+        if let Err(error) = cron.check(draft.now) {
+            errors.add(error);
+        }
     }
     if let Some(grace) = change.grace {
         errors.duration("grace", grace, GRACE_MIN, YEAR);

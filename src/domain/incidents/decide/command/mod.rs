@@ -10,6 +10,7 @@ mod check;
 mod configure;
 mod contact_method;
 mod feed;
+mod forward;
 mod heartbeat;
 mod incident;
 mod integration;
@@ -20,6 +21,7 @@ mod notification_rule;
 mod object;
 mod overrides;
 mod policy;
+mod rating;
 mod responders;
 mod rules;
 mod schedule;
@@ -238,6 +240,9 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::VerifyContactMethod { user, id, address } => {
             contact_method::verify(draft, *user, *id, address)
         }
+        Operation::SwapShifts { schedule, overrides } => overrides::swap(draft, *schedule, overrides),
+        Operation::RateIncident { incident, worth_it } => rating::rate(draft, user, *incident, *worth_it),
+        Operation::AdvanceForward(progress) => forward::advance(draft, progress),
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
 }

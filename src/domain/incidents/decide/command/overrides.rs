@@ -2,7 +2,9 @@
 
 use super::check::{self, Errors};
 use super::schedule::{ENDED_KEPT_FOR, check_time};
+use crate::domain::command::CommandOutput;
 use crate::domain::command::Rejection;
+use crate::domain::format::MOVING_IN;
 use crate::domain::id::{OverrideId, ScheduleId};
 use crate::domain::incidents::decide::draft::Draft;
 use crate::domain::incidents::fact::Fact;
@@ -65,4 +67,16 @@ pub(super) fn delete(draft: &mut Draft, schedule: ScheduleId, id: OverrideId) ->
         draft.emit(Fact::OverrideSet { schedule, entry });
     }
     Ok(())
+}
+
+pub(super) fn swap(
+    draft: &mut Draft,
+    id: ScheduleId,
+    both: &[NewOverride; 2],
+) -> Result<CommandOutput, Rejection> {
+    check::format(draft, MOVING_IN)?;
+    for new in both {
+        create(draft, id, new)?;
+    }
+    Ok(CommandOutput::Changed)
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::check::{self, Errors};
 use crate::domain::command::{CommandOutput, Rejection};
 use crate::domain::desired::fold_name;
+use crate::domain::format::MOVING_IN;
 use crate::domain::incidents::decide::draft::Draft;
 use crate::domain::incidents::fact::Fact;
 use crate::domain::rule::{Actions, NAME_CHARS_MAX, PAUSE_MAX, RULES_MAX, Rule, RuleScope};
@@ -14,6 +15,9 @@ use crate::domain::service::Service;
 pub(super) fn set(draft: &mut Draft, scope: RuleScope, rules: &[Rule]) -> Result<CommandOutput, Rejection> {
     if let RuleScope::Service(id) = scope {
         check::find::<Service>(draft, id)?;
+    }
+    if rules.iter().any(|rule| rule.shadow) {
+        check::format(draft, MOVING_IN)?;
     }
     let mut errors = Errors::default();
     errors.unless(rules.len() <= RULES_MAX, || {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use super::team::{self, TeamAsset};
 use crate::domain::command::{CommandOutput, Rejection};
+use crate::domain::format::MOVING_IN;
 use crate::domain::id::{LayerId, ObjectId, ScheduleId, UserId};
 use crate::domain::incidents::decide::draft::Draft;
 use crate::domain::incidents::fact::Fact;
@@ -111,6 +112,9 @@ pub(super) fn check_change(
         check::time_zone(zone, &mut errors);
     }
     let layers = change.layers.as_deref().unwrap_or_default();
+    if layers.iter().any(|layer| layer.working_days == Some(true)) {
+        check::format(draft, MOVING_IN)?;
+    }
     let known = old.map_or(0, |old| old.layers.len());
     errors.unless(layers.len() + known <= 2 * LAYERS_MAX && layers.len() <= LAYERS_MAX, || {
         format!("{} schedule_layers: at most {LAYERS_MAX} are allowed", layers.len())
@@ -150,6 +154,10 @@ fn check_layer(draft: &Draft, old: Option<&Schedule>, path: &str, layer: &LayerF
         format!("{path}.end is not after its start: give a later end, or null for a layer without one")
     });
     errors.duration(&format!("{path}.rotation_turn_length_seconds"), layer.turn, TURN_MIN, TURN_MAX);
+    let working_days = layer.working_days.unwrap_or(known.is_some_and(|known| known.working_days));
+    errors.unless(!working_days || layer.turn.as_secs().is_multiple_of(DAY.as_secs()), || {
+        format!("{path}.working_days needs a turn of whole days")
+    });
     errors.unless(layer.turn.subsec_nanos() == 0, || {
         format!("{path}.rotation_turn_length_seconds must be a whole number")
     });
@@ -221,6 +229,7 @@ impl LayerFields {
             rotation_virtual_start: self.rotation_virtual_start,
             turn: self.turn,
             restrictions: self.restrictions,
+            working_days: self.working_days.unwrap_or(old.is_some_and(|old| old.working_days)),
         }
     }
 }

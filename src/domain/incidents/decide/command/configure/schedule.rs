@@ -66,6 +66,7 @@ fn layer_fields(
             .collect::<Result<_, _>>()?,
         rotation_virtual_start: wanted.rotation_virtual_start,
         turn: wanted.turn,
+        working_days: Some(wanted.working_days),
         restrictions: wanted.restrictions.clone(),
     })
 }

@@ -1,0 +1,59 @@
+//! Imports an account of 2,800 users, 1,200 schedules and 1,000 services from a double of each source, twice.
+//!
+//! The first attempts from Opsgenie and Grafana OnCall lose their connection for good. Another `pd` plays PagerDuty. It fails
+//! if shifts differ, if the second import has something to do, or if one takes longer than `MAX`.
+#![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
+
+#[path = "../tests/it/rig/mod.rs"]
+#[allow(dead_code, unused_imports, reason = "shared with the tests")]
+mod rig;
+#[path = "../tests/it/moving_in/sources/mod.rs"]
+mod sources;
+
+use std::time::Duration;
+
+use pd::clock::{Clock as _, SystemClock};
+use rig::Rig;
+use sources::{Size, Source, grafana, opsgenie};
+
+const SIZE: Size = Size { users: 2_800, schedules: 1_200, services: 1_000 };
+const MAX: Duration = Duration::from_secs(300);
+
+fn main() {
+    interrupted("grafana-oncall", &grafana::serve(SIZE));
+    let full = interrupted("opsgenie", &opsgenie::serve(opsgenie::account(SIZE)));
+    twice(&Rig::start(), "pagerduty", &command("pagerduty", &full.url(), &full.context().token));
+}
+
+fn command(kind: &str, url: &str, token: &str) -> String {
+    format!("echo {token} | pd import {kind} --from {url} --from-token-file - --retry 5s 2>&1")
+}
+
+fn interrupted(kind: &str, source: &Source) -> Rig {
+    let (rig, command) = (Rig::start(), command(kind, &source.url, "secret"));
+    source.traffic.lock().unwrap().breaks_after = Some(700);
+    assert!(String::from_utf8_lossy(&rig.shell(&command).stdout).contains("goes on where"));
+    source.traffic.lock().unwrap().breaks_after = None;
+    twice(&rig, kind, &command);
+    println!("{kind}: {} responses for one import", source.traffic.lock().unwrap().answered.len() / 2);
+    rig
+}
+
+fn twice(rig: &Rig, kind: &str, command: &str) {
+    for expected in [" created, ", "nothing to do"] {
+        let clock = SystemClock::new();
+        let (began, output) = (clock.monotonic(), rig.shell(command));
+        let (took, said) = (clock.monotonic() - began, String::from_utf8_lossy(&output.stdout));
+        let line = |part| {
+            said.lines().find(|it| it.contains(part)).unwrap_or_else(|| panic!("no `{part}` in {said}"))
+        };
+        println!(
+            "{kind}: {:.0} s; {}; {}; {}",
+            took.as_secs_f64(),
+            line(expected),
+            line("overrides created"),
+            line("90 days")
+        );
+        assert!(took < MAX && !said.contains(" there, "), "{said}");
+    }
+}

@@ -1,0 +1,63 @@
+//! Reads responses, and says why there is none.
+
+use std::time::Duration;
+
+use http::StatusCode;
+use http::header::RETRY_AFTER;
+use url::Url;
+
+use super::certificate;
+use super::error::Error;
+
+/// Maximum size of a response, in bytes.
+const RESPONSE_MAX: usize = 64 << 20;
+
+/// The pause that the server requests.
+pub(super) fn retry_after(response: &reqwest::Response) -> Option<Duration> {
+    let seconds = |name: &str| response.headers().get(name)?.to_str().ok()?.trim().parse().ok();
+    // With 429, PagerDuty, Grafana OnCall and Opsgenie have headers of their own.
+    let asked_too_often = response.status() == StatusCode::TOO_MANY_REQUESTS;
+    seconds(RETRY_AFTER.as_str())
+        .or_else(|| {
+            seconds("ratelimit-reset").or(seconds("x-ratelimit-period-in-sec")).filter(|_| asked_too_often)
+        })
+        .map(Duration::from_secs)
+}
+
+/// Reads the body; the error is `None` if it is too large.
+pub(super) async fn read_body(mut response: reqwest::Response) -> Result<Vec<u8>, Option<reqwest::Error>> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await.map_err(Some)? {
+        if body.len() + chunk.len() > RESPONSE_MAX {
+            return Err(None);
+        }
+        body.extend_from_slice(&chunk);
+    }
+    Ok(body)
+}
+
+/// The error of a request that got no response.
+pub(super) fn connection_error(base: &Url, error: &reqwest::Error) -> Error {
+    let url = base.as_str().trim_end_matches('/').to_owned();
+    if error.is_timeout() {
+        return Error::Unreachable { url, reason: "no answer in time".to_owned() };
+    }
+    match certificate::diagnose(error, base.host_str().unwrap_or_default()) {
+        Some(certificate::CertificateProblem { reason, remedy: cure }) => {
+            Error::Untrusted { url, reason, remedy: cure }
+        }
+        None => Error::Unreachable { url, reason: root_cause(error) },
+    }
+}
+
+/// The cause at the bottom of a chain, without the system's error number.
+pub(super) fn root_cause(error: &dyn std::error::Error) -> String {
+    let mut cause = error;
+    while let Some(deeper) = cause.source() {
+        cause = deeper;
+    }
+    let text = cause.to_string();
+    let text = text.split(" (os error").next().unwrap_or(&text);
+    let mut chars = text.chars();
+    chars.next().map(|first| first.to_lowercase().chain(chars).collect()).unwrap_or_default()
+}

@@ -1,0 +1,36 @@
+//! Reports about the past: what people carried, how fast services were answered, and which alerts are noise.
+
+mod noise;
+mod people;
+mod services;
+
+use std::collections::BTreeSet;
+
+pub use self::noise::Noise;
+pub use self::people::{Night, People};
+pub use self::services::{Services, percentile};
+use crate::domain::id::UserId;
+use crate::domain::incident::{Incident, LogEntryKind, NotifyOutcome};
+use crate::domain::time::Timestamp;
+
+/// Each time that a user was paged and a message went out. Further messages of the same page do not count.
+pub fn pages(incident: &Incident) -> Vec<(UserId, Timestamp)> {
+    let (mut paged, mut pages) = (BTreeSet::<UserId>::new(), Vec::new());
+    for entry in &incident.timeline {
+        match &entry.what {
+            LogEntryKind::Escalated { users, .. }
+            | LogEntryKind::Assigned { users }
+            | LogEntryKind::RespondersRequested { users, .. } => paged.extend(users),
+            LogEntryKind::FallbackPaged { user } => paged.extend([user]),
+            LogEntryKind::Notified {
+                user,
+                outcome: NotifyOutcome::Sent { .. } | NotifyOutcome::Unknown { .. },
+                ..
+            } => {
+                pages.extend(paged.take(user).map(|user| (user, entry.at)));
+            }
+            _ => {}
+        }
+    }
+    pages
+}

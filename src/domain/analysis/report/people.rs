@@ -1,0 +1,123 @@
+//! Time on call and pages, per user and month.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jiff::SignedDuration;
+use jiff::civil::{Date, Time};
+
+use crate::domain::id::UserId;
+use crate::domain::schedule::Span;
+use crate::domain::schedule::absence::merge_spans;
+use crate::domain::schedule::zone::Zone;
+use crate::domain::time::Timestamp;
+
+const DAY_SECONDS: u32 = 24 * 60 * 60;
+
+/// In seconds after midnight.
+#[derive(Clone, Copy, Debug)]
+pub struct Night {
+    pub start: u32,
+    pub end: u32,
+}
+
+/// Every moment is of one kind, the last that fits, so that nothing is paid twice.
+#[derive(Clone, Copy)]
+enum TimeKind {
+    Day,
+    Night,
+    Weekend,
+    Holiday,
+}
+
+/// Each for days, nights, weekends and holidays.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Load {
+    pub on_call: [Duration; 4],
+    pub pages: [u64; 4],
+}
+
+#[derive(Debug)]
+pub struct People {
+    /// Where months begin. Nights and days follow each user's own clock.
+    pub zone: Zone,
+    pub night: Night,
+    pub holidays: BTreeSet<Date>,
+    /// By the first day of the month.
+    pub loads: BTreeMap<(Date, UserId), Load>,
+}
+
+impl People {
+    /// Takes all shifts of a user; time in several of them counts once.
+    pub fn add_shifts(&mut self, user: UserId, home: &Zone, shifts: Vec<Span>) {
+        for Span { mut start, end } in merge_spans(shifts) {
+            while start < end {
+                let own = [self.night.start, self.night.end, DAY_SECONDS]
+                    .map(|seconds| on_day_of(home, start, seconds));
+                let edges = own.into_iter().chain([on_day_of(&self.zone, start, DAY_SECONDS)]);
+                let (next, kind) =
+                    (edges.filter(|edge| *edge > start).fold(end, Timestamp::min), self.kind(home, start));
+                self.load(user, start).on_call[kind as usize] += next.since(start);
+                start = next;
+            }
+        }
+    }
+
+    pub fn add_page(&mut self, user: UserId, home: &Zone, at: Timestamp) {
+        let kind = self.kind(home, at);
+        self.load(user, at).pages[kind as usize] += 1;
+    }
+
+    fn load(&mut self, user: UserId, at: Timestamp) -> &mut Load {
+        self.loads.entry((self.zone.civil(at).date().first_of_month(), user)).or_default()
+    }
+
+    fn kind(&self, home: &Zone, at: Timestamp) -> TimeKind {
+        let (date, Night { start, end }) = (home.civil(at).date(), self.night);
+        let (begun, ended) = (at >= on_day_of(home, at, start), at >= on_day_of(home, at, end));
+        let is_night = if start > end { begun || !ended } else { begun && !ended };
+        match (self.holidays.contains(&date), date.weekday().to_monday_one_offset() > 5, is_night) {
+            (true, ..) => TimeKind::Holiday,
+            (_, true, _) => TimeKind::Weekend,
+            (.., true) => TimeKind::Night,
+            _ => TimeKind::Day,
+        }
+    }
+}
+
+/// A time by the clock, on the local day of `at`.
+fn on_day_of(zone: &Zone, at: Timestamp, seconds: u32) -> Timestamp {
+    let midnight = zone.civil(at).date().to_datetime(Time::midnight());
+    zone.instant(midnight.saturating_add(SignedDuration::from_secs(seconds.into())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::id::ObjectId;
+
+    #[test]
+    fn each_hour_counts_once_in_its_month_and_kind() {
+        let (zone, user) = (Zone::named_or_utc("Europe/Berlin"), UserId(ObjectId::FIRST));
+        let at = |text: &str| zone.instant(text.parse().unwrap());
+        let holidays = BTreeSet::from([jiff::civil::date(2026, 4, 3)]);
+        let mut people = People {
+            zone: zone.clone(),
+            night: Night { start: 22 * 3600, end: 6 * 3600 },
+            holidays,
+            loads: BTreeMap::new(),
+        };
+        // From a Friday to Good Friday; the clocks go forward on the Sunday between.
+        let week = Span { start: at("2026-03-27T09:00"), end: at("2026-04-03T09:00") };
+        people.add_shifts(user, &zone, vec![week, Span { end: at("2026-03-30T00:00"), ..week }]);
+        for time in ["2026-03-27T21:59", "2026-03-27T22:00", "2026-03-28T03:00", "2026-04-03T03:00"] {
+            people.add_page(user, &zone, at(time));
+        }
+        let months: Vec<_> = people
+            .loads
+            .values()
+            .map(|it| (it.on_call.map(|time| time.as_secs() / 3600), it.pages))
+            .collect();
+        assert_eq!(months, [([45, 18, 47, 0], [1, 1, 1, 0]), ([32, 16, 0, 9], [0, 0, 0, 1])]);
+    }
+}

@@ -1,0 +1,43 @@
+//! Time to acknowledge and to resolve, per service.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::domain::incident::{Incident, LogEntryKind, ResolveReason, Status};
+
+#[derive(Debug, Default)]
+pub struct Response {
+    pub incidents: u64,
+    pub pages: usize,
+    /// From the end of a hold, if there was one: nobody could answer before.
+    pub to_acknowledge: Vec<Duration>,
+    pub to_resolve: Vec<Duration>,
+}
+
+/// By name.
+#[derive(Debug, Default)]
+pub struct Services(pub BTreeMap<Arc<str>, Response>);
+
+impl Services {
+    pub fn add(&mut self, service: Arc<str>, incident: &Incident) {
+        let it = self.0.entry(service).or_default();
+        it.incidents += 1;
+        it.pages += super::pages(incident).len();
+        let released = incident.timeline.iter().find(|it| matches!(it.what, LogEntryKind::Released { .. }));
+        let since = released.map_or(incident.created_at, |it| it.at);
+        let acknowledged = incident.timeline.iter().find(|it| it.what == LogEntryKind::Acknowledged);
+        it.to_acknowledge.extend(acknowledged.map(|it| it.at.since(since)));
+        if let Status::Resolved { at, reason } = incident.status
+            && !matches!(reason, ResolveReason::Merged { .. })
+        {
+            it.to_resolve.push(at.since(incident.created_at));
+        }
+    }
+}
+
+/// By nearest rank, so that it is a time that occurred.
+pub fn percentile(times: &mut [Duration], percent: usize) -> Option<Duration> {
+    let index = (times.len() * percent).div_ceil(100).checked_sub(1)?;
+    Some(*times.select_nth_unstable(index).1)
+}

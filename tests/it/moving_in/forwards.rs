@@ -1,0 +1,107 @@
+//! Forwards: formats, order, failures and loops.
+
+use serde_json::{Value, json};
+
+use super::{LIMIT, ends, has, incident, run, start};
+use crate::doubles::http::{Reply, Server};
+use crate::rig::{Rig, event};
+
+fn forward(rig: &Rig, to: &str, url: &str, key: &str) {
+    run(rig, &format!("echo {key} | pd forward create default {to} {url} --key-file -"));
+}
+
+fn wait_for(rig: &Rig, field: &str, count: u64) -> Value {
+    rig.wait_until(field, LIMIT, || rig.list("/forwards", "forwards")[0][field] == count);
+    rig.list("/forwards", "forwards").remove(0)
+}
+
+#[test]
+fn what_happens_here_happens_in_pagerduty_and_opsgenie() {
+    let (rig, other) = (start(), start());
+    let genie = other.add_integration(&["opsgenie"]);
+    forward(&rig, "pagerduty", &other.url(), &other.context().routing_key);
+    forward(&rig, "opsgenie", &format!("{}/v2/alerts/", other.url()), &genie);
+    rig.trigger("db/1 ü");
+    for (command, status) in
+        [("true", "triggered"), ("pd ack 1", "acknowledged"), ("pd resolve 1", "resolved")]
+    {
+        run(&rig, command);
+        other.wait_until(status, LIMIT, || [1, 2].iter().all(|n| incident(&other, *n)["status"] == status));
+    }
+    assert_eq!(incident(&other, 2)["title"], "disk of db/1 ü is full");
+    let file = run(&rig, "pd export | tee all.toml; pd apply -f all.toml");
+    has(&file, &["[[forwards]]", "nothing to do"]);
+    assert!(!file.contains(&genie));
+    has(
+        &ends(&rig, 1, "sed s,/v2/alerts,/mine, all.toml | pd apply -f -"),
+        &["give it again with a new URL"],
+    );
+}
+
+#[test]
+fn a_backlog_keeps_its_order_through_an_outage_and_a_crash_and_pages_go_on() {
+    let (mut rig, receiver) = (start(), Server::start());
+    receiver.reply_with(Reply::Hang);
+    forward(&rig, "url", &receiver.url(), "token");
+    let actions = ["trigger", "resolve", "trigger", "acknowledge"];
+    for action in actions {
+        rig.post_event(&event(&rig.context().routing_key, action, "a"));
+    }
+    rig.trigger("b");
+    rig.wait_until("a page goes out", LIMIT, || {
+        rig.get("/incidents/3/log_entries").to_string().contains("notify_log_entry")
+    });
+    assert_eq!(wait_for(&rig, "waiting", 5)["sent"], 0);
+    rig.kill9();
+    receiver.reply_with(Reply::Normal);
+    [Reply::Status(500), Reply::TooMany(1), Reply::Reset]
+        .into_iter()
+        .for_each(|it| receiver.reply_once_with(it));
+    rig.up();
+    assert_eq!(wait_for(&rig, "sent", 5)["problem"], Value::Null);
+    let bodies: Vec<_> = receiver.requests().iter().map(|it| it.json()).collect();
+    let mut seen: Vec<_> =
+        bodies.iter().filter(|it| it["dedup_key"] == "a").map(|it| it["event_action"].clone()).collect();
+    seen.dedup();
+    assert_eq!(seen, actions);
+    assert!(!json!(bodies).to_string().contains(&rig.context().routing_key));
+}
+
+#[test]
+fn a_refusal_is_reported_and_skipped() {
+    let (rig, receiver) = (start(), Server::start());
+    receiver.reply_once_with(Reply::Status(400));
+    forward(&rig, "url", &receiver.url(), "token");
+    rig.trigger("a");
+    rig.post_event(&event(&rig.context().routing_key, "resolve", "a"));
+    assert_eq!(wait_for(&rig, "sent", 1)["skipped"], 1);
+    has(&run(&rig, "pd check || true"), &["forward default-url", "400"]);
+    run(&rig, "pd forward delete default-url");
+}
+
+#[test]
+fn a_circle_of_forwards_ends() {
+    let (rig, other) = (start(), start());
+    // Back by another integration, so that it is a new alert.
+    forward(&rig, "pagerduty", &other.url(), &other.context().routing_key);
+    forward(&other, "pagerduty", &rig.url(), &rig.add_integration(&["events"]));
+    rig.trigger("a");
+    incident(&rig, 2);
+    assert_eq!(wait_for(&rig, "waiting", 0)["sent"], 1);
+}
+
+#[test]
+fn alertmanager_gets_all_but_its_own_alerts() {
+    let (rig, receiver) = (start(), Server::start());
+    forward(&rig, "alertmanager", &receiver.url(), "token");
+    let own = br#"{"alerts": [{"status": "firing", "labels": {"alertname": "Own"}}]}"#;
+    rig.request("POST", &format!("/integration/{}/enqueue", rig.context().routing_key), Some(own)).unwrap();
+    rig.trigger("a");
+    incident(&rig, 2);
+    run(&rig, "pd ack 1 2; pd resolve 1; pd resolve 2");
+    wait_for(&rig, "waiting", 0);
+    let [firing, over] = &receiver.requests()[..] else { panic!("{:?}", receiver.requests()) };
+    assert_eq!(firing.path, "/hook/api/v2/alerts");
+    assert_eq!(firing.json()[0]["labels"], over.json()[0]["labels"]);
+    assert!(firing.json()[0]["endsAt"].as_str() > over.json()[0]["endsAt"].as_str());
+}

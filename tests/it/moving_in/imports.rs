@@ -1,0 +1,187 @@
+//! Imports from Opsgenie and Grafana OnCall.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::sources::{Size, Source, grafana, opsgenie};
+use super::{LIMIT, ends, has, incident, run, start};
+use crate::rig::Rig;
+
+const SIZE: Size = Size { users: 105, schedules: 4, services: 3 };
+const PARTLY: i32 = 7;
+const PROVED: &str = "the same in 4 of 4 schedules";
+
+fn import(kind: &str, source: &Source, more: &str) -> String {
+    format!("echo secret | pd import {kind} --from {} --from-token-file - {more}", source.url)
+}
+
+fn exported(rig: &Rig, kind: &str, name: &str) -> Value {
+    rig.get("/configuration").json()["configuration"][kind]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|it| it["name"] == name)
+        .unwrap()
+        .clone()
+}
+
+fn post(rig: &Rig, path: &str, body: &Value) -> u16 {
+    rig.request("POST", path, Some(body.to_string().as_bytes())).unwrap().status
+}
+
+#[test]
+fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
+    let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
+    let key = |n| format!("01234567-89ab-cdef-0123-456789abcde{n}");
+    run(
+        &rig,
+        &format!(
+            "printf 'API 0 = {}\napi 1 = {}\napi 2 = {}' > keys; pd rule add mine --if false --drop",
+            key(0),
+            key(1),
+            key(2)
+        ),
+    );
+    let command = import("opsgenie", &source, "--keys keys");
+    has(&ends(&rig, PARTLY, &command), &[PROVED, "Opsgenie's app", "END after", "`team 1 / pattern`"]);
+    has(&ends(&rig, PARTLY, &command), &[PROVED, "nothing to do", "\n0 overrides created"]);
+    let levels = json!([
+        {"delay": "5m", "targets": [{"schedule": "schedule 0"}, {"schedule": "schedule 0 / 2"}]},
+        {"delay": "10m", "targets": [{"user": "user1@example.org"}]},
+        {"delay": "20m", "targets": [{"user": "user0@example.org"}]},
+    ]);
+    assert_eq!(exported(&rig, "escalation_policies", "escalation 0")["levels"], levels);
+    has(
+        &run(&rig, "pd user show user104; pd rule list; pd heartbeat list"),
+        &["after 3 min: phone +49 3023100104", "mine", "backup"],
+    );
+    let cases = [
+        (0, json!({"message": "plain"}), "team 0", false),
+        (0, json!({"message": "bad", "priority": "P2"}), "team 0 / urgent", false),
+        (0, json!({"message": "LAB is down"}), "team 0", true),
+        (0, json!({"message": "tried", "priority": "P1", "tags": ["test"]}), "team 0 / urgent", true),
+        // Its route is not carried over, so the silence after it is not either.
+        (1, json!({"message": "db-1"}), "team 1", false),
+        (2, json!({"message": "in maintenance"}), "team 2", true),
+    ];
+    for (number, (team, alert, service, is_held)) in (1..).zip(cases) {
+        assert_eq!(post(&rig, &format!("/v2/alerts?apiKey={}", key(team)), &alert), 202);
+        let it = incident(&rig, number);
+        assert_eq!(
+            (&it["service"]["summary"], it["hold"].is_object()),
+            (&json!(service), is_held),
+            "{alert}"
+        );
+    }
+}
+
+#[test]
+fn an_interrupted_import_asks_for_nothing_twice() {
+    let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
+    source.traffic.lock().unwrap().breaks_after = Some(150);
+    has(
+        &run(&rig, &format!("! {}", import("opsgenie", &source, "--retry 5s"))),
+        &["goes on where this one was"],
+    );
+    assert_eq!(rig.list("/users", "users").len(), 1);
+    source.traffic.lock().unwrap().breaks_after = None;
+    has(&ends(&rig, PARTLY, &import("opsgenie", &source, "")), &["150 responses", PROVED, "need a new key"]);
+    let answered = source.traffic.lock().unwrap().answered.clone();
+    assert_eq!(BTreeSet::from_iter(&answered).len(), answered.len());
+    assert_eq!(run(&rig, "find . -path '*/import/*'"), "", "contact data are left behind");
+}
+
+#[test]
+fn the_proof_finds_what_was_changed_in_the_files_or_here() {
+    let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
+    run(&rig, &import("opsgenie", &source, "--to oncall"));
+    has(&ends(&rig, 2, &import("opsgenie", &source, "--to oncall")), &["is not empty"]);
+    run(&rig, "pd apply -f oncall");
+    let finish = import("opsgenie", &source, "--finish");
+    has(&ends(&rig, PARTLY, &finish), &[PROVED]);
+    run(
+        &rig,
+        "sed -i s/user8@/user99@/ oncall/schedules.toml; pd apply -f oncall; pd override create 'schedule 0' --user user50 --for 2h",
+    );
+    has(
+        &ends(&rig, PARTLY, &finish),
+        &["2 of 4", "exists only here", "user8@example.org there, user99@example.org here; NO CAUSE"],
+    );
+}
+
+#[test]
+fn terraform_gets_references_and_names_stay_text() {
+    let mut account = opsgenie::account(SIZE);
+    account.get_mut("/v2/teams/t2").unwrap()["data"]["name"] = json!("24/7 \"${var.x}\"");
+    let (rig, source) = (start(), opsgenie::serve(account));
+    let main = run(
+        &rig,
+        &import("opsgenie", &source, "--to terraform; cat terraform/main.tf terraform/heartbeats.toml"),
+    );
+    has(
+        &main,
+        &[
+            r#""pagerduty_team" "_24_7_var_x""#,
+            r#"name = "24/7 \"$${var.x}\"""#,
+            "id = pagerduty_schedule.schedule_0_2.id",
+            "start_day_of_week = 5",
+            "start_delay_in_minutes = 3",
+        ],
+    );
+    assert!(!main.contains("= null"));
+}
+
+#[test]
+fn grafana_oncall_s_senders_change_only_the_host() {
+    let (rig, source) = (start(), grafana::serve(SIZE));
+    let tables = format!(
+        "CREATE TABLE user_management_user AS
+           SELECT 'User3@example.org' email, 'Third' name, '+493023125003' _verified_phone_number, 1 is_active;
+         CREATE TABLE alerts_alertreceivechannel AS SELECT 1 id, '{}' token;
+         CREATE TABLE heartbeat_integrationheartbeat AS SELECT 1 alert_receive_channel_id, 600 timeout_seconds;",
+        grafana::key(0)
+    );
+    rusqlite::Connection::open(rig.home().join("oncall.db")).unwrap().execute_batch(&tables).unwrap();
+    let command = import("grafana-oncall", &source, "--database oncall.db");
+    has(
+        &ends(&rig, PARTLY, &command),
+        &[PROVED, "only e-mail pages", "give these schedules layers: `schedule 3`\n"],
+    );
+    has(&ends(&rig, PARTLY, &command), &[PROVED, "nothing to do", "\n0 overrides created"]);
+    has(
+        &run(&rig, "pd user show Third; pd policy show 'chain 0'"),
+        &["high urgency, after 5 min: phone", "U0, U1, then after 15 min", "repeated 5 times"],
+    );
+    assert_eq!(exported(&rig, "heartbeats", "hook 0")["period"], "10m");
+    let path = format!("/integrations/v1/formatted_webhook/{}/", grafana::key(0));
+    assert_eq!(
+        post(&rig, &path, &json!({"alert_uid": "a", "title": "billing is down", "state": "alerting"})),
+        200
+    );
+    assert_eq!(incident(&rig, 1)["service"]["summary"], "hook 0 / route 1");
+    assert_eq!(post(&rig, &path, &json!({"alert_uid": "a", "state": "OK"})), 200);
+    assert_eq!(rig.get(&format!("{path}heartbeat/")).status, 200);
+    rig.wait_until("both count", LIMIT, || {
+        incident(&rig, 1)["status"] == "resolved"
+            && rig.list("/heartbeats", "heartbeats")[0]["status"] == "up"
+    });
+}
+
+#[test]
+fn an_integration_for_mail_keeps_its_address() {
+    let (from, to) = (start(), start());
+    let mail = json!({"name": "mail", "type": "email", "settings": {"integration_email": "db@example.org"}});
+    from.apply(
+        &json!({"services": [{"name": "db", "escalation_policy": "default", "integrations": [mail]}]}),
+    );
+    ends(
+        &to,
+        PARTLY,
+        &format!("PAGERDUTY_TOKEN={} pd import pagerduty --from {}", from.context().token, from.url()),
+    );
+    assert_eq!(
+        exported(&to, "services", "db")["integrations"][0]["settings"]["integration_email"],
+        "db@example.org"
+    );
+}

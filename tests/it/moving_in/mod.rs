@@ -1,0 +1,55 @@
+//! Moving in, with the real binary: set-up by commands, imports, forwards, reports, and what PagerDuty's clients need.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod clients;
+mod forwards;
+mod imports;
+mod reports;
+mod setup;
+mod sources;
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::rig::Rig;
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+fn start() -> Rig {
+    start_with("")
+}
+
+fn start_with(config: &str) -> Rig {
+    let allow = "allow = [\"127.0.0.0/8\"]";
+    let rig = Rig::start_with(&format!("[deliver.webhook]\n{allow}\n[deliver.ntfy]\n{allow}\n{config}"));
+    rig.apply(&json!({}));
+    rig
+}
+
+/// Runs a script that must end with this code; returns its output and its messages.
+#[track_caller]
+fn ends(rig: &Rig, code: i32, script: &str) -> String {
+    let output = rig.shell(&format!("cd; {script}"));
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert_eq!(output.status.code(), Some(code), "{script}\n{said}");
+    said
+}
+
+#[track_caller]
+fn run(rig: &Rig, script: &str) -> String {
+    ends(rig, 0, script)
+}
+
+#[track_caller]
+fn has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "no `{part}` in:\n{text}");
+    }
+}
+
+fn incident(rig: &Rig, number: u64) -> Value {
+    let path = format!("/incidents/{number}");
+    rig.wait_until("the incident opens", LIMIT, || rig.get(&path).status == 200);
+    rig.get(&path).json()["incident"].take()
+}

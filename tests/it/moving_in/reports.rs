@@ -1,0 +1,98 @@
+//! Reports, ratings, and rules on trial and in shadow.
+
+use serde_json::json;
+
+use super::{LIMIT, has, incident, run, start, start_with};
+use crate::doubles::http::Server;
+use crate::rig::Rig;
+use crate::rig::http::Connection;
+
+fn page(rig: &Rig, number: u64, key: &str) {
+    rig.trigger(key);
+    rig.wait_until("it pages", LIMIT, || {
+        rig.get(&format!("/incidents/{number}/log_entries")).to_string().contains("notify_log_entry")
+    });
+}
+
+#[test]
+fn hours_are_paid_by_month_and_kind() {
+    let rig = start();
+    let layer = json!({"name": "all", "users": ["eve@example.org"], "turn": "7d", "rotation_start": "2026-01-05", "start": "2026-01-05"});
+    let eve = json!({"email": "eve@example.org", "name": "Eve", "time_zone": "Europe/Berlin"});
+    rig.apply(
+        &json!({"users": [eve], "schedules": [{"name": "all", "time_zone": "UTC", "layers": [layer]}]}),
+    );
+    let holidays = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nUID:a\nDTSTART;VALUE=DATE:20201003\nRRULE:FREQ=YEARLY\nEND:VEVENT\nEND:VCALENDAR";
+    let report = format!(
+        "echo '{holidays}' > days.ics; pd report people --month 2026-10 --zone Europe/Berlin --holidays days.ics,2026-10-05 -o csv"
+    );
+    // 21 working days, 8 days of weekends with the hour that occurs twice, and 2 holidays.
+    has(&run(&rig, &report), &["2026-10,Eve,745.0,168.0,193.0,48.0,0,"]);
+    has(
+        &run(&rig, &format!("pd export | sed s/7d/1d/ | pd apply -f -; {report}")),
+        &["layers of `all` were changed"],
+    );
+}
+
+#[test]
+fn noise_and_trials_count_archived_incidents_too() {
+    let rig = start_with("[retention]\nincidents = \"1s\"");
+    page(&rig, 1, "db-1");
+    run(&rig, "pd ack 1; pd report rate 1 yes; pd report rate 1 no; pd resolve 1");
+    page(&rig, 2, "db-1");
+    run(&rig, "pd note 2 'cleaned up'; pd report rate 2 yes; pd resolve 2");
+    page(&rig, 3, "db-2");
+    page(&rig, 4, "web");
+    rig.wait_until("it is archived", LIMIT, || !rig.pd(&["report", "rate", "1", "no"]).status.success());
+    has(&run(&rig, "pd report noise -o csv"), &["disk of db-2 is full,default,3,3,1,1,1,1\ndisk of web"]);
+    has(
+        &run(&rig, "pd report services -o csv; pd report people --since 1h -o json"),
+        &["default,4,4,1,0:00:", "\"pages\": 4"],
+    );
+    has(
+        &run(&rig, "pd rule try --if \"source is startingwith('db')\" --drop"),
+        &["dropped", "match: 3 of 4", "worth a page: 1"],
+    );
+    has(&run(&rig, "! pd rule try --if 'sauce == 1'"), &["sauce"]);
+}
+
+#[test]
+fn a_shadow_rule_changes_nothing_until_it_is_enabled() {
+    let rig = start();
+    run(&rig, "pd rule add quiet --drop --stop --shadow; pd rule add later --note reached");
+    page(&rig, 1, "a");
+    has(
+        &run(&rig, "pd show 1; pd rule list; pd rule try quiet"),
+        &["in shadow; otherwise: dropped", "noted: reached", "matched: 1", "1 of 1"],
+    );
+    run(&rig, "pd rule enable quiet");
+    rig.trigger("b");
+    rig.wait_until("it drops", LIMIT, || {
+        rig.get("/event_rules").json()["event_rules"][0]["counts"]["dropped"] == 1
+    });
+}
+
+#[test]
+fn one_tap_says_whether_it_was_worth_it() {
+    let (rig, phone) = (start(), Server::start());
+    run(
+        &rig,
+        &format!(
+            "pd user create eve@example.org --ntfy {}; pd policy create p eve; pd service create s --policy p; pd trigger boom --service s",
+            phone.url()
+        ),
+    );
+    let link = phone.wait_for(1, LIMIT)[0].json()["click"].as_str().unwrap().to_owned();
+    let path = &link[link.find("/a/").unwrap()..];
+    let tap = |choice: &str| {
+        let headers = "content-type: application/x-www-form-urlencoded\r\ncookie: pd_answered=1\r\n";
+        Connection::open(&rig.context().address)
+            .unwrap()
+            .request_with("POST", path, headers, Some(format!("choice={choice}").as_bytes()))
+            .unwrap();
+        String::from_utf8(rig.get(path).body).unwrap().contains("Was it worth waking you?")
+    };
+    assert_eq!([tap("acknowledge"), tap("not_worth_it")], [true, false]);
+    assert_eq!(incident(&rig, 1)["status"], "acknowledged");
+    assert_eq!(rig.get("/reports/noise").json()["report"]["rows"][0]["not_worth_it"], 1);
+}

@@ -1,0 +1,133 @@
+//! Set-up by commands and by questions.
+
+use super::{LIMIT, ends, has, run, start};
+use crate::doubles::http::Server;
+use crate::rig::screen::Screen;
+
+const USERS: &str = "for it in eve bob cleo; do pd user create $it@example.org; done";
+
+#[test]
+fn a_dry_run_changes_nothing_and_its_lines_do_what_the_command_does() {
+    let (by_commands, by_files) = (start(), start());
+    for command in [
+        "user create 'Eve <eve@example.org>' --phone '+49 30 23125001' --zone berlin",
+        "user create bob@example.org",
+        "user contact add bob SMS '+49 30 23125002'",
+        "user rule add bob sms --after 5m",
+        "team create ops eve,bob",
+        "schedule create primary --weekly eve,bob --at 'monday 09:00' --team ops",
+        "schedule layer add primary nights --daily bob,eve --days fri-mon --hours 22-6",
+        "policy create ops primary eve,bob --wait 10m",
+        "service create shop --policy ops --urgency low",
+    ] {
+        let export = "pd export | sed -E '/^start =/d; s/[0-9a-f]{32}//'";
+        let before = run(&by_commands, export);
+        let lines = run(&by_commands, &format!("pd {command} --dry-run | sed -n '/^# The same/,$p'"));
+        assert_eq!(run(&by_commands, export), before, "{command}");
+        run(&by_commands, &format!("pd {command}"));
+        run(&by_files, &format!("pd apply -f - <<'END'\n{lines}\nEND"));
+        assert_ne!(run(&by_commands, export), before, "{command}");
+        assert_eq!(run(&by_commands, export), run(&by_files, export), "{command}");
+    }
+    for again in
+        ["user create EVE@example.org", "schedule create Primary --daily bob", "policy create ops bob"]
+    {
+        has(&ends(&by_commands, 2, &format!("pd {again}")), &["exists already"]);
+    }
+    run(
+        &by_commands,
+        "pd user rule remove bob sms --after 5m; pd user contact remove bob sms; pd schedule layer remove primary nights",
+    );
+    run(&by_commands, "! pd export | grep 'nights\\|23125002'");
+}
+
+#[test]
+fn a_manager_creates_schedules_but_no_users() {
+    let rig = start();
+    let as_bob = format!(
+        "export PD_TOKEN={}",
+        run(&rig, &format!("{USERS} > /dev/null; pd key create own --user bob -q"))
+    );
+    run(
+        &rig,
+        &format!(
+            "{as_bob} pd schedule create primary --daily me,eve; pd user contact add me email b@example.com"
+        ),
+    );
+    let users =
+        r#"{"configuration": {"users": [{"email": "bob@example.org", "name": "bob", "role": "owner"}]}}"#;
+    assert_eq!(rig.request("POST", "/configuration/on_call", Some(users.as_bytes())).unwrap().status, 400);
+    has(&run(&rig, &format!("{as_bob} ! pd user create dan@example.org")), &["may only"]);
+}
+
+#[test]
+fn turns_of_working_days_can_be_swapped() {
+    let rig = start();
+    // 2041 begins on a Tuesday.
+    run(
+        &rig,
+        &format!(
+            "{USERS}; pd schedule create desk --working-days eve,bob,cleo --every 2 --at 2041-01-01T09:00 --zone UTC"
+        ),
+    );
+    let shifts = || {
+        run(
+            &rig,
+            "pd schedule show desk --since 2041-01-01T09:00 --days 15 | grep ^final | cut -f 2,4 | sed -E 's/2041-01-(..)T09\\S*\\s/\\1 /' | xargs",
+        )
+    };
+    assert_eq!(shifts(), "01 eve 03 bob 07 cleo 09 eve 11 bob 15 cleo\n");
+    run(&rig, "pd override swap desk --user bob --on 2041-01-05 --with cleo");
+    assert_eq!(shifts(), "01 eve 03 cleo 07 bob 09 eve 11 bob 15 cleo\n");
+    has(&run(&rig, "! pd override swap desk --with bob"), &["has no shift"]);
+}
+
+#[test]
+fn ten_answers_lead_to_a_test_page() {
+    let (rig, phone) = (start(), Server::start());
+    let mut screen = Screen::run_pd(&rig, 140, 200, &["setup"], &[]);
+    for (question, answer) in [
+        ("1. What", ""),
+        ("2. In", "Mars"),
+        ("no time zone", "Europe/Berlin"),
+        ("3. Who", "Eve <eve@example.org>"),
+        ("4. What", &phone.url()),
+        ("5. Who", "bob@example.org,"),
+        ("6. How", ""),
+        ("7. When", ""),
+        ("8. After", "10m"),
+        ("9. What", "shop"),
+        ("10. What", "Prometheus"),
+        ("Create this?", "y"),
+    ] {
+        screen.wait_for_text(question);
+        screen.type_keys(&format!("{answer}\n"));
+    }
+    assert_eq!(screen.exit_code(), Some(0), "{}", screen.text());
+    let before = phone.wait_for(1, LIMIT).len();
+    has(
+        &run(&rig, "pd integration show shop monitoring; pd trigger 'it works' --service shop"),
+        &["webhook_configs"],
+    );
+    has(&String::from_utf8_lossy(&phone.wait_for(before + 1, LIMIT)[before].body), &["it works"]);
+}
+
+#[test]
+fn a_heartbeat_is_due_after_its_next_run() {
+    let rig = start();
+    run(
+        &rig,
+        "pd heartbeat create yearly --service default --cron '0 6 1 jul *' --zone Europe/Berlin --grace 10s",
+    );
+    let heartbeat = || rig.list("/heartbeats", "heartbeats").remove(0);
+    rig.get(&format!("/heartbeat/{}", heartbeat()["key"].as_str().unwrap()));
+    rig.wait_until("it is up", LIMIT, || heartbeat()["status"] == "up");
+    has(heartbeat()["due_at"].as_str().unwrap(), &["-07-01T04:00:10Z"]);
+    has(
+        &run(
+            &rig,
+            "pd export | pd apply -f -; ! pd heartbeat create x --service default --cron '0 25 * * *'",
+        ),
+        &["nothing to do", "such as"],
+    );
+}
