@@ -288,6 +288,8 @@ fn recorded_responses(of: &Release) -> BTreeMap<String, Value> {
 
 /// Compares every response. A difference that is not in [`INTENDED_CHANGES`] fails, and so does an entry without a difference.
 fn check_responses(rig: &Rig, of: &Release) {
+    // The release of format 4 has these changes already.
+    let intended = if of.format < 4 { &INTENDED_CHANGES[..] } else { &[] };
     let (mut wrong, mut corrected) = (Vec::new(), BTreeSet::new());
     let mut answers = recorded_responses(of);
     let exported = answers.remove("pd export").unwrap();
@@ -297,7 +299,7 @@ fn check_responses(rig: &Rig, of: &Release) {
         compare("", &old["body"], &fetch(rig, of, path)["body"], &mut found);
         let route = route(path);
         for (place, what) in found {
-            match INTENDED_CHANGES.iter().position(|(where_, at, _)| *where_ == route && *at == place) {
+            match intended.iter().position(|(where_, at, _)| *where_ == route && *at == place) {
                 Some(listed) => _ = corrected.insert(listed),
                 None => wrong.push(format!("{path}: {place}: {what}")),
             }
@@ -305,11 +307,7 @@ fn check_responses(rig: &Rig, of: &Release) {
     }
     wrong.truncate(30);
     assert!(wrong.is_empty(), "{wrong:#?}\n{}", rig.output());
-    assert_eq!(
-        corrected.len(),
-        INTENDED_CHANGES.len(),
-        "{corrected:?} of those that are listed are different"
-    );
+    assert_eq!(corrected.len(), intended.len(), "{corrected:?} of those that are listed are different");
 
     // Links sent by the release still open their pages, until the incident is archived.
     let mut opened = [0, 0];

@@ -75,9 +75,14 @@ fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> R
         Some(Some(priority)) => Some(Some(priority_of(cx, &priority)?)),
     };
     let policy = escalation_policy.map(|it| id_of("incident.escalation_policy", &it)).transpose()?;
+    // Whoever takes an incident has seen it. With further assignees it stays triggered, so that these are paged.
+    let own = cx.actor()?.user.map(|user| user.to_string());
+    let is_taken = matches!(assignments.as_deref(), Some([one]) if Some(&one.assignee.id) == own.as_ref())
+        && escalation_level.is_none()
+        && policy.is_none();
     Ok(IncidentChange {
         number: incident.number,
-        status: status.map(status_change),
+        status: status.map(status_change).or(is_taken.then_some(StatusChange::Acknowledged)),
         title: title.filter(|title| **title != *incident.title).map(Into::into),
         urgency: urgency.map(urgency_of).filter(|urgency| *urgency != incident.urgency),
         priority: priority.filter(|priority| *priority != incident.priority),

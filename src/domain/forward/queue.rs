@@ -130,6 +130,8 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::domain::incidents::snapshot;
+    use crate::domain::incidents::state::State;
 
     const START: Timestamp = Timestamp::EPOCH;
     const MINUTE: Duration = Duration::from_secs(60);
@@ -161,6 +163,15 @@ mod tests {
         assert_eq!(sendable(&queue), [0, 1]);
         queue.advance(&progress("n", vec![(1, Done::Sent), (1, Done::Sent)]), START);
         assert_eq!((sendable(&queue), queue.status.sent), (vec![0, 3], 1));
+    }
+
+    #[test]
+    fn a_queue_is_whole_after_a_snapshot() {
+        let (mut state, mut queue) = (State::default(), queue(&["a", "b", "c"]));
+        queue.advance(&progress("n", vec![(1, Done::Refused("400".into()))]), START);
+        state.forward_queues.insert(ObjectId::FIRST, queue);
+        let stored = snapshot::records(&state).map(|it| serde_json::to_string(&it).unwrap());
+        assert_eq!(snapshot::restore(stored.map(|it| serde_json::from_str(&it).unwrap())), state);
     }
 
     #[test]

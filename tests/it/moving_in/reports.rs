@@ -37,6 +37,14 @@ fn hours_are_paid_by_month_and_kind() {
 #[test]
 fn noise_and_trials_count_archived_incidents_too() {
     let rig = start_with("[retention]\nincidents = \"1s\"");
+    let phone = Server::start();
+    run(
+        &rig,
+        &format!(
+            "pd user contact add me webhook {}; pd user rule add me webhook; pd user contact remove me console",
+            phone.url()
+        ),
+    );
     page(&rig, 1, "db-1");
     run(&rig, "pd ack 1; pd report rate 1 yes; pd report rate 1 no; pd resolve 1");
     page(&rig, 2, "db-1");
@@ -82,7 +90,7 @@ fn one_tap_says_whether_it_was_worth_it() {
             phone.url()
         ),
     );
-    let link = phone.wait_for(1, LIMIT)[0].json()["click"].as_str().unwrap().to_owned();
+    let link = phone.wait_for(1, LIMIT)[0].json()["actions"][0]["url"].as_str().unwrap().to_owned();
     let path = &link[link.find("/a/").unwrap()..];
     let tap = |choice: &str| {
         let headers = "content-type: application/x-www-form-urlencoded\r\ncookie: pd_answered=1\r\n";

@@ -178,10 +178,6 @@ fn reassign(draft: &mut Draft, by: Agent, incident: &Incident, change: &Incident
     }
     if let Some(assignees) = &change.assignees {
         assign(draft, by, number, assignees);
-        // Whoever takes an incident has seen it. With further assignees it stays triggered, so that these are paged.
-        if change.status.is_none() && assignees.iter().all(|user| Agent::User(*user) == by) {
-            acknowledgement::acknowledge(draft, number, by);
-        }
     }
 }
 
