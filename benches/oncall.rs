@@ -154,6 +154,7 @@ impl Installation {
         let members =
             |from: usize, count: usize| (0..count).map(|k| users[(from + k) % users.len()]).collect();
         let layer = |users, turn, restrictions| LayerFields {
+            working_days: None,
             id: None,
             name: None,
             start: START.minus(30 * DAY),

@@ -128,6 +128,7 @@ impl Queue {
 }
 
 #[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
     use crate::domain::incidents::snapshot;

@@ -92,6 +92,7 @@ fn on_day_of(zone: &Zone, at: Timestamp, seconds: u32) -> Timestamp {
 }
 
 #[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
     use crate::domain::id::ObjectId;
