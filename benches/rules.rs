@@ -56,6 +56,7 @@ fn micros(time: Duration) -> f64 {
 
 fn rules(count: usize) -> Vec<Rule> {
     let rule = |n: usize| Rule {
+        shadow: false,
         name: format!("rule {n}").into(),
         condition: Some(Condition::new(&format!(
             "severity == 'info' and source is startingwith('host-{n}-')"
