@@ -90,7 +90,7 @@ fn wrong(bytes: &[u8], path: &str, error: &serde_json::Error) -> Error {
     }
 }
 
-/// An object that may also come without its name around it, as `go-pagerduty` sends teams.
+/// An object that may also come without its name around it, as `go-pagerduty` sends some.
 pub(crate) struct Bare<T>(pub(crate) Body<One<T>>);
 
 impl<T: Named + DeserializeOwned, S: Send + Sync> FromRequest<S> for Bare<T> {

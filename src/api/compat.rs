@@ -11,7 +11,7 @@ use super::reply;
 use super::routes::Routes;
 use crate::domain::access::Access::Observe;
 use crate::domain::id::PriorityId;
-use crate::wire::rest::compat::{Abilities, License, Vendor};
+use crate::wire::rest::compat::{Abilities, License, LicenseAllocation, Vendor};
 use crate::wire::rest::reference::Reference;
 use crate::wire::rest::user::Role;
 
@@ -33,7 +33,7 @@ const MISSING_ABILITIES: [&str; 10] = [
 ];
 
 /// What `pd` does not have and clients ask for in passing, with the name of each list.
-const EMPTY_LISTS: [(&str, &str); 17] = [
+const EMPTY_LISTS: [(&str, &str); 21] = [
     ("/alert_grouping_settings", "alert_grouping_settings"),
     ("/addons", "addons"),
     ("/business_services", "business_services"),
@@ -44,10 +44,14 @@ const EMPTY_LISTS: [(&str, &str); 17] = [
     ("/incident_workflows", "incident_workflows"),
     ("/incidents/{id}/past_incidents", "past_incidents"),
     ("/incidents/{id}/related_incidents", "related_incidents"),
+    ("/response_plays", "response_plays"),
+    ("/rulesets", "rulesets"),
     ("/service_dependencies/technical_services/{id}", "relationships"),
+    ("/services/{id}/rules", "rules"),
     ("/status_pages", "status_pages"),
     ("/tags", "tags"),
     ("/teams/{id}/tags", "tags"),
+    ("/users/{id}/sessions", "user_sessions"),
     ("/users/{id}/tags", "tags"),
     ("/v3/schedules", "schedules"),
     ("/v3/schedules/{id}/rotations", "rotations"),
@@ -62,6 +66,7 @@ pub(super) fn routes() -> Routes {
         .fold(Routes::default(), empty)
         .get("/abilities", Observe, abilities)
         .get("/abilities/{name}", Observe, ability)
+        .get("/license_allocations", Observe, license_allocations)
         .get("/licenses", Observe, licenses)
         .get("/priorities", Observe, priorities)
         // An addition of `pd`, because `self` leads there.
@@ -92,6 +97,17 @@ async fn ability(_: RequestContext, Path(name): Path<String>) -> Reply {
 
 async fn licenses(cx: RequestContext) -> Reply {
     reply::many(vec![license(&cx, Some(cx.state.users.len() as u64))?])
+}
+
+async fn license_allocations(cx: RequestContext) -> Reply {
+    let (view, license) = (cx.view()?, license(&cx, None)?);
+    let (users, page) = cx.query.page()?.take_page(cx.state.users.values());
+    let allocations = users.iter().map(|user| LicenseAllocation {
+        user: view.reference(user.id),
+        license: license.clone(),
+        allocated_at: user.created_at.to_iso(),
+    });
+    reply::paged(allocations.collect(), page)
 }
 
 /// The only licence: it is free, and for every user.

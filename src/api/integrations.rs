@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::Path;
 
-use super::body::Body;
+use super::body::{Bare, Body};
 use super::context::RequestContext;
 use super::error::{Error, Reply};
 use super::fields::{id_in_path, id_of};
@@ -88,7 +88,7 @@ async fn create(
 async fn update(
     mut cx: RequestContext,
     Path((id, integration_id)): Path<(String, String)>,
-    Body(One(update)): Body<One<IntegrationUpdate>>,
+    Bare(Body(One(update))): Bare<IntegrationUpdate>,
 ) -> Reply {
     let (service, integration) = find(&cx, &id, &integration_id)?;
     let ask = Operation::UpdateIntegration {

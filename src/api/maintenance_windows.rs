@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::extract::Path;
 
+use super::body::Bare;
 use super::context::RequestContext;
 use super::error::{Error, Reply};
 use super::fields::{self, contains, ids_of, timestamp};
@@ -28,7 +29,9 @@ pub(super) fn routes() -> Routes {
         .get("/maintenance_windows", Observe, list)
         .post("/maintenance_windows", Configure, create::<MaintenanceWindow>)
         .get("/maintenance_windows/{id}", Observe, get::<MaintenanceWindow>)
-        .put("/maintenance_windows/{id}", Configure, update::<MaintenanceWindow>)
+        .put("/maintenance_windows/{id}", Configure, async |cx, id, Bare(body)| {
+            update::<MaintenanceWindow>(cx, id, body).await
+        })
         .delete("/maintenance_windows/{id}", Configure, delete::<MaintenanceWindow>)
         .put("/maintenance_windows/{id}/end", Configure, end)
 }

@@ -1,25 +1,31 @@
-//! Log entries: of one incident, one by its id, or of all incidents.
+//! Log entries: of one incident, one by its id, or of all incidents; and those of messages as notifications.
 
 use std::collections::BTreeMap;
 
 use axum::extract::Path;
+use serde::Serialize;
+use strum::VariantArray as _;
 
 use super::LoadedIncident;
 use crate::api::context::RequestContext;
 use crate::api::error::{Error, Reply};
 use crate::api::reply;
-use crate::api::view::is_overview;
+use crate::api::view::{View, is_overview, notification_type};
 use crate::archive::{Filter, Sort, SortBy};
+use crate::domain::channel::Channel;
 use crate::domain::id::{IncidentNumber, LongId, UserId};
-use crate::domain::incident::{ClosedIncident, Incident, LogEntry};
+use crate::domain::incident::{ClosedIncident, Incident, LogEntry, LogEntryKind};
 use crate::domain::time::Timestamp;
 use crate::domain::user::User;
+use crate::wire::rest::envelope::Named;
 
 /// No page reaches beyond this many entries, so `total` counts no further, and no more incidents are searched.
 const ENTRIES_MAX: usize = 10_000;
 
 struct EntryFilter {
     user: Option<UserId>,
+    /// Only messages by one of these.
+    channels: Option<Vec<Channel>>,
     overview: bool,
     since: Option<Timestamp>,
     until: Option<Timestamp>,
@@ -29,6 +35,7 @@ impl EntryFilter {
     fn parse(cx: &RequestContext) -> Result<Self, Error> {
         Ok(Self {
             user: None,
+            channels: None,
             overview: cx.query.flag("is_overview")?,
             since: cx.query.time("since")?,
             until: cx.query.time("until")?,
@@ -38,6 +45,9 @@ impl EntryFilter {
     fn matches(&self, entry: &LogEntry) -> bool {
         (!self.overview || is_overview(&entry.what))
             && self.user.is_none_or(|user| entry.users().any(|(it, _)| it == user))
+            && self.channels.as_ref().is_none_or(|channels| {
+                matches!(&entry.what, LogEntryKind::Notified { channel, .. } if channels.contains(channel))
+            })
             && self.since.is_none_or(|since| since <= entry.at)
             && self.until.is_none_or(|until| entry.at < until)
     }
@@ -65,15 +75,36 @@ pub(super) async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
 
 /// Of all incidents, newest first.
 pub(super) async fn list(cx: RequestContext) -> Reply {
-    newest_page(&cx, EntryFilter::parse(&cx)?).await
+    log_entries(&cx, EntryFilter::parse(&cx)?).await
 }
 
 /// Those by or about a user, newest first.
 pub(super) async fn of_user(cx: RequestContext, Path(id): Path<String>) -> Reply {
-    newest_page(&cx, EntryFilter { user: Some(cx.object::<User>(&id)?.id), ..EntryFilter::parse(&cx)? }).await
+    log_entries(&cx, EntryFilter { user: Some(cx.object::<User>(&id)?.id), ..EntryFilter::parse(&cx)? }).await
 }
 
-async fn newest_page(cx: &RequestContext, wanted: EntryFilter) -> Reply {
+/// The messages of pages, newest first.
+pub(super) async fn notifications(cx: RequestContext) -> Reply {
+    let kind = cx.query.get("filter");
+    let is_wanted = |it: &Channel| kind.is_none_or(|kind| notification_type(*it) == kind);
+    let channels: Vec<_> = Channel::VARIANTS.iter().copied().filter(is_wanted).collect();
+    if channels.is_empty() {
+        return Err(Error::invalid("filter: expected a type of notification, such as `sms_notification`"));
+    }
+    let wanted = EntryFilter { channels: Some(channels), ..EntryFilter::parse(&cx)? };
+    newest_page(&cx, wanted, |view, incident, index, entry| view.listed_notification(incident, index, entry))
+        .await
+}
+
+async fn log_entries(cx: &RequestContext, wanted: EntryFilter) -> Reply {
+    newest_page(cx, wanted, |view, incident, index, entry| Some(view.log_entry(incident, index, entry))).await
+}
+
+async fn newest_page<T: Named + Serialize>(
+    cx: &RequestContext,
+    wanted: EntryFilter,
+    show: fn(&View<'_>, &Incident, u32, &LogEntry) -> Option<T>,
+) -> Reply {
     let ask = cx.query.page()?;
     let mut newest = NewestEntries::new(if ask.count_total { ENTRIES_MAX } else { ask.end() + 1 });
     let mut archived = BTreeMap::new();
@@ -93,7 +124,7 @@ async fn newest_page(cx: &RequestContext, wanted: EntryFilter) -> Reply {
             },
         };
         if let Some((index, entry)) = found.incident().log_entries().find(|(i, _)| *i == index) {
-            entries.push(cx.view_of(found.closed())?.log_entry(found.incident(), index, entry));
+            entries.extend(show(&cx.view_of(found.closed())?, found.incident(), index, entry));
         }
         if found.closed().is_some() {
             archived.insert(number, found);
@@ -111,8 +142,8 @@ async fn take_archived(
 ) -> Result<(), Error> {
     let filter = Filter { until: wanted.until, ..Filter::default() };
     let sort = Sort { by: SortBy::ResolvedAt, descending: true, then: None };
-    // Every incident has at least one entry, so no more incidents than entries can be needed.
-    let max = if wanted.user.is_some() { ENTRIES_MAX } else { newest.max };
+    // Every incident has at least one entry, so no more incidents than entries can be needed, unless only some count.
+    let max = if wanted.user.is_some() || wanted.channels.is_some() { ENTRIES_MAX } else { newest.max };
     let rows = cx.deps().archive.rows(&filter, sort, max).await?;
     for row in rows {
         let too_old = wanted.since.is_some_and(|since| row.resolved_at < since);

@@ -62,6 +62,7 @@ pub(super) fn routes() -> Routes {
         .get("/incidents/{id}/log_entries", Observe, log_entries::of_incident)
         .get("/log_entries", Observe, log_entries::list)
         .get("/log_entries/{id}", Observe, log_entries::get)
+        .get("/notifications", Observe, log_entries::notifications)
         .get("/users/{id}/log_entries", Observe, log_entries::of_user)
 }
 

@@ -12,7 +12,7 @@ mod user;
 pub(crate) use alert::alert_status;
 pub(crate) use incident::urgency;
 pub(crate) use schedule::RenderOptions;
-pub(crate) use timeline::is_overview;
+pub(crate) use timeline::{is_overview, notification_type};
 pub(crate) use user::{health, role};
 
 use std::borrow::Cow;

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use super::View;
 use crate::api::timeline_text;
+use crate::domain::channel::Channel;
 use crate::domain::id::{LongId, UserId};
 use crate::domain::incident::{
     Agent, EscalateReason, Incident, LogEntry, LogEntryKind, NotifyOutcome, UnacknowledgeReason,
 };
 use crate::domain::time::Timestamp;
+use crate::domain::user::User;
 use crate::wire::rest::log_entry as wire;
 use crate::wire::rest::note::{Note, NoteChannel};
 use crate::wire::rest::reference::{Linked, Reference};
@@ -60,6 +62,26 @@ impl View<'_> {
             user: notified_user(&entry.what).map(|user| self.reference(user)),
             repeats: repeats(&entry.what),
         }
+    }
+
+    /// `None` if the entry is not that of a message.
+    pub(crate) fn listed_notification(
+        &self,
+        incident: &Incident,
+        index: u32,
+        entry: &LogEntry,
+    ) -> Option<wire::ListedNotification> {
+        let LogEntryKind::Notified { user, channel, contact_method, .. } = entry.what else { return None };
+        let address =
+            |user: &User| Some(self.contact_method(user, user.contact_method(contact_method)?).address);
+        Some(wire::ListedNotification {
+            id: self.id_key.encode(LongId::LogEntry(incident.number, index)).to_string(),
+            kind: notification_type(channel),
+            started_at: entry.at.to_iso(),
+            address: self.state.users.get(&user).and_then(|it| address(it)).unwrap_or_default(),
+            user: self.user_link(user, &["users"]),
+            status: notification(&entry.what)?.status,
+        })
     }
 
     fn incident_link(&self, incident: &Incident) -> Linked<Box<crate::wire::rest::incident::Incident>> {
@@ -165,6 +187,10 @@ fn channel(entry: &LogEntry, summary: String) -> wire::LogChannel {
         details: None,
         notification: notification(&entry.what),
     }
+}
+
+pub(crate) fn notification_type(channel: Channel) -> String {
+    format!("{}_notification", channel.log_name().trim_end_matches("_notification"))
 }
 
 fn notification(what: &LogEntryKind) -> Option<wire::Notification> {

@@ -51,3 +51,12 @@ pub struct License {
 
 named! { License: "license", "licenses"; }
 headed!(License);
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct LicenseAllocation {
+    pub user: Reference,
+    pub license: License,
+    pub allocated_at: String,
+}
+
+named! { LicenseAllocation: "license_allocation", "license_allocations"; }

@@ -81,6 +81,25 @@ pub struct Notification {
     pub detail: Option<String>,
 }
 
+/// A message of a page, in the list of all.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct ListedNotification {
+    /// That of its log entry.
+    pub id: String,
+    /// `sms_notification`, `email_notification`, …
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// When its outcome was known.
+    pub started_at: String,
+    /// Of its contact method as that is now; empty if it was deleted.
+    pub address: String,
+    pub user: Linked<User>,
+    /// As in [`Notification`].
+    pub status: String,
+}
+
+named! { ListedNotification: "notification", "notifications"; }
+
 /// How often the same happened.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Repeats {

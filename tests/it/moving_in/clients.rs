@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use super::{has, incident, run, start};
+use super::{LIMIT, has, incident, run, start};
+use crate::doubles::http::Server;
 use crate::rig::event;
 
 #[test]
@@ -21,15 +22,59 @@ fn clients_get_pagerduty_s_answers() {
         &["maintenance, escalation policy"],
     );
     assert_eq!(rig.rest("POST", "/teams", Some(&json!({"name": "bare"})))["team"]["name"], "bare");
+    let service = &rig.list("/services", "services")[0];
+    let integration = service["integrations"][0]["self"].as_str().unwrap().replace(&rig.url(), "");
+    assert_eq!(rig.rest("PUT", &integration, Some(&json!({"name": "bare"})))["integration"]["name"], "bare");
+    let window = rig.list("/maintenance_windows", "maintenance_windows")[0]["id"].take();
+    let window = format!("/maintenance_windows/{}", window.as_str().unwrap());
+    assert_eq!(
+        rig.rest("PUT", &window, Some(&json!({"description": "bare"})))["maintenance_window"]["summary"],
+        "bare"
+    );
     let total =
         |of: &str| rig.get(&format!("{of}/log_entries?total=true&limit=1")).json()["total"].as_u64().unwrap();
     let own = total(&format!("/users/{}", me["assignee"]["id"].as_str().unwrap()));
     assert!(own > 1 && own < total(""));
-    for (path, name) in
-        [("/tags", "tags"), ("/business_services", "business_services"), ("/v3/schedules", "schedules")]
-    {
+    assert_eq!(
+        rig.list("/license_allocations", "license_allocations")[0]["user"]["id"],
+        me["assignee"]["id"]
+    );
+    for (path, name) in [
+        ("/tags", "tags"),
+        ("/business_services", "business_services"),
+        ("/v3/schedules", "schedules"),
+        ("/rulesets", "rulesets"),
+        ("/users/me/sessions", "user_sessions"),
+    ] {
         assert_eq!(rig.get(path).json()[name], json!([]));
     }
+}
+
+#[test]
+fn notifications_are_listed_without_the_addresses_of_others() {
+    let (rig, phone) = (start(), Server::start());
+    let address = format!("http://{}/private-topic", phone.address());
+    run(
+        &rig,
+        &format!("pd user contact add me ntfy {address}; pd user rule add me ntfy; pd trigger 'disk full'"),
+    );
+    let sent = |query: &str| rig.get(&format!("/notifications?{query}")).json()["notifications"].take();
+    let by_ntfy = "filter=ntfy_notification&include[]=users";
+    rig.wait_until("the page is listed", LIMIT, || sent(by_ntfy) != json!([]));
+    let only = &sent(by_ntfy)[0];
+    assert_eq!(
+        [&only["type"], &only["status"], &only["user"]["type"]],
+        ["ntfy_notification", "success", "user"]
+    );
+    assert_eq!(only["address"], address);
+    assert_eq!([sent("filter=sms_notification"), sent("until=2020-01-01")], [json!([]), json!([])]);
+    assert_eq!(rig.get("/notifications?filter=pigeon").status, 400);
+    let token = run(
+        &rig,
+        "pd user create eve@example.org --role observer > /dev/null; pd key create own --user eve -q",
+    );
+    let seen = run(&rig, &format!("export PD_TOKEN={token} pd api GET /notifications"));
+    assert!(seen.contains("ntfy_notification") && !seen.contains("private-topic"), "{seen}");
 }
 
 #[test]
