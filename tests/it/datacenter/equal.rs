@@ -37,7 +37,7 @@ fn two_servers_race_and_go_on_beside_one_whose_clock_is_wrong() {
     the_one_whose_clock_is_right_works(&installation);
 }
 
-/// Opens an incident with low urgency, which pages nobody here. Returns its number, or `None` if refused.
+/// Opens an incident with low urgency. Returns its number, or `None` if refused.
 fn open_incident(connection: &mut Connection, token: &str, service: &Value, title: &str) -> Option<u64> {
     let body =
         json!({"incident": {"type": "incident", "title": title, "urgency": "low", "service": service}});
@@ -97,6 +97,9 @@ fn race_a_thousand_commands(installation: &Installation) {
 fn a_stream_goes_on_at_the_other(installation: &Installation) {
     let [one, other] = &installation.servers[..] else { panic!("there are two") };
     let token = &one.context().token;
+    // The outcome of a page changes its incident, which is then rightly sent again.
+    let outcomes = || one.get("/notifications?total=true&limit=1").json()["total"].as_u64().unwrap();
+    one.wait_until("each page has its outcome", TIMEOUT, || outcomes() >= COMMANDS as u64);
     let whole = read_stream(&one.context().address, token, None);
     let count = |told: &[String]| told.iter().filter(|line| *line == "event: incident").count();
     assert!(count(&whole) >= COMMANDS, "{} incidents", count(&whole));
