@@ -105,8 +105,10 @@ async fn verify(
     let fits = unverified
         .find(|method| keyring.accepts_contact_code(method.id, &method.address.fingerprint, &code, now));
     let Some(method) = fits else {
-        let error = "code: it is wrong, older than 12 hours, or was used already; a test sends another one";
-        return Err(Error::invalid(error));
+        return Err(Error::invalid(format!(
+            "code: it is wrong, not for {}, older than 12 hours, or was used already; a test sends another one",
+            user.name
+        )));
     };
     let address = method.address.fingerprint.clone();
     cx.submit(Operation::VerifyContactMethod { user: user.id, id: method.id, address }, Some(&id)).await?;

@@ -73,21 +73,21 @@ fn with_completers(command: clap::Command, above: &[String], asked: CompletionRe
         let id = arg.get_id().as_str().to_owned();
         let value =
             arg.get_value_names().and_then(|names| names.first()).map(|name| name.as_str().to_owned());
-        match NameKind::for_argument(&words, &id, value.as_deref().unwrap_or_default()) {
-            Some(kind) => {
-                arg.add(ArgValueCompleter::new(move |typed: &OsStr| complete(kind, typed, asked.is_bash)))
-            }
-            None => arg,
+        let placeholders = value.as_deref().unwrap_or_default().split('|');
+        let kinds: Vec<_> = placeholders.filter_map(|it| NameKind::for_argument(&words, &id, it)).collect();
+        if kinds.is_empty() {
+            return arg;
         }
+        arg.add(ArgValueCompleter::new(move |typed: &OsStr| complete(&kinds, typed, asked.is_bash)))
     });
     command.mut_subcommands(|sub| with_completers(sub, &path, asked))
 }
 
-/// Names of this kind that start with `typed`.
-fn complete(kind: NameKind, typed: &OsStr, bash: bool) -> Vec<CompletionCandidate> {
+/// Names of these kinds that start with `typed`.
+fn complete(kinds: &[NameKind], typed: &OsStr, bash: bool) -> Vec<CompletionCandidate> {
     let Some(typed) = typed.to_str() else { return Vec::new() };
     let begun = if bash { typed.replace('\\', "") } else { typed.to_owned() };
-    let known = known(kind);
+    let known: Vec<_> = kinds.iter().copied().flat_map(known).collect();
     let fitting = known.iter().filter_map(|name| name.matching_word(&begun).map(|word| (word, &name.help)));
     let candidate = |(n, (word, help)): (usize, (&str, &String))| {
         // Bash inserts words without quoting them.

@@ -56,10 +56,10 @@ struct Create {
     #[arg(value_parser = ["pagerduty", "opsgenie", "alertmanager", "url"], ignore_case = true)]
     to: String,
     /// Its URL [default for PagerDuty and Opsgenie: their region US]
-    #[arg(value_name = "URL")]
+    #[arg(value_name = "URL", required_if_eq_any = [("to", "alertmanager"), ("to", "url")])]
     address: Option<String>,
     /// File with the key of an integration there, or a bearer token; `-` reads standard input
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", required_if_eq_any = [("to", "pagerduty"), ("to", "opsgenie")])]
     key_file: Option<PathBuf>,
     /// Name [default: SERVICE-TO]
     #[arg(long)]

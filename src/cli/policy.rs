@@ -52,7 +52,7 @@ struct Create {
     /// Name
     name: String,
     /// The levels in order; each has schedules or users, with commas
-    #[arg(value_name = "SCHEDULE", required = true)]
+    #[arg(value_name = "SCHEDULE|USER", required = true)]
     levels: Vec<String>,
     /// How long each level has to acknowledge
     #[arg(long, value_name = "DURATION", value_parser = time_args::length, default_value = "15m")]

@@ -237,7 +237,7 @@ pub(super) async fn print(
     }
     let One::<Report>(report) =
         client.with_timeouts(TIMEOUTS).send(&request.with("time_zone", clock.zone_name()?)).await?.json()?;
-    session.list("row", &report.rows, columns, "nothing in that time")?;
+    session.list("row", &report.rows, columns, "nothing found in that time")?;
     report.notes.iter().for_each(|note| session.out.note(&escape(note)));
     Ok(Exit::Ok)
 }

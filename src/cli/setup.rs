@@ -51,6 +51,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             "all is set up, but no page went out: configure a provider, then run `pd user test {user}`"
         )));
     }
+    session.out.note("`pd check` names who cannot be reached yet; `pd user contact add` gives them a way");
     Ok(tested)
 }
 

@@ -101,9 +101,9 @@ fn describe(result: &Value) -> String {
         let fields =
             [("outcome", &event["outcome"]), ("dedup key", &event["dedup_key"])].into_iter().chain(fields);
         lines.extend(fields.filter_map(|(name, value)| Some(format!("  {name:<10} {}", value.as_str()?))));
-        lines.extend(
-            Details::from_event(event).lines.iter().map(|line| format!("    {line}").trim_end().to_owned()),
-        );
+        let details = Details::from_event(event).lines;
+        lines.extend(details.first().map(|_| "  details".to_owned()));
+        lines.extend(details.iter().map(|line| format!("    {line}").trim_end().to_owned()));
     }
     lines.extend(result["change"]["summary"].as_str().map(|it| format!("change: {it}")));
     lines.extend(result["ignored"].as_str().map(|why| format!("ignored: {why}")));

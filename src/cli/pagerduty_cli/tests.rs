@@ -1,8 +1,10 @@
 //! Commands of the other grammar, and their translations.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use clap::CommandFactory as _;
+
 use super::rules::rules;
-use super::{TranslatedArgs, Translation, translate};
+use super::{TranslatedArgs, Translation, UNSUPPORTED, translate};
 
 fn words(line: &str) -> Vec<String> {
     let parts = line.split('\'').enumerate().flat_map(|(n, part)| {
@@ -166,6 +168,14 @@ fn what_is_not_here_says_what_is() {
 fn our_own_words_are_left_alone() {
     for line in ["", "lst", "service list --nope", "team list --colums x", "show 12 --nope", "-o json list"] {
         assert_eq!(translated(line).unwrap_err(), "nothing", "{line}");
+    }
+}
+
+#[test]
+fn no_command_of_ours_is_called_unsupported() {
+    let ours = crate::cli::Cli::command();
+    for (theirs, _) in UNSUPPORTED {
+        assert!(theirs.split(' ').try_fold(&ours, |it, word| it.find_subcommand(word)).is_none(), "{theirs}");
     }
 }
 

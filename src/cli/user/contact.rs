@@ -116,7 +116,11 @@ pub(in crate::cli) async fn test(session: &mut Session, args: Test) -> anyhow::R
     }
     let is_sent = |method: &&Value| method["result"] == "sent";
     if session.out.is_text() && results.iter().filter(is_sent).any(|method| method["unverified"] == true) {
-        session.out.note("confirm a new contact method with the code in its message: pd user verify CODE");
+        // Without it, the code would be tried for the token's user.
+        let whose = if args.user.is_some() { format!(" --user {user}") } else { String::new() };
+        session.out.note(&format!(
+            "confirm a new contact method with the code in its message: pd user verify CODE{whose}"
+        ));
     }
     Ok(if results.iter().any(|method| is_sent(&method)) { Exit::Ok } else { Exit::Failed })
 }

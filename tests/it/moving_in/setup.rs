@@ -29,6 +29,18 @@ fn a_dry_run_changes_nothing_and_its_lines_do_what_the_command_does() {
         assert_ne!(run(&by_commands, export), before, "{command}");
         assert_eq!(run(&by_commands, export), run(&by_files, export), "{command}");
     }
+    for (incomplete, missing) in [
+        ("user contact add bob", "<ADDRESS>"),
+        ("team create", "<NAME>"),
+        ("forward create shop URL", "<URL>"),
+        ("forward create shop pagerduty", "--key-file"),
+    ] {
+        has(&ends(&by_commands, 2, &format!("pd {incomplete}")), &["not provided", missing]);
+    }
+    has(
+        &run(&by_commands, "COMPLETE=fish pd -- pd policy create second ''"),
+        &["primary", "bob@example.org"],
+    );
     for again in
         ["user create EVE@example.org", "schedule create Primary --daily bob", "policy create ops bob"]
     {
@@ -104,7 +116,13 @@ fn ten_answers_lead_to_a_test_page() {
         screen.type_keys(&format!("{answer}\n"));
     }
     assert_eq!(screen.exit_code(), Some(0), "{}", screen.text());
-    let before = phone.wait_for(1, LIMIT).len();
+    let messages = phone.wait_for(1, LIMIT);
+    let (before, message) = (messages.len(), String::from_utf8_lossy(&messages[0].body));
+    // The command works as it is printed, although the token is not Eve's.
+    let code = &message.split_once("pd user verify ").unwrap().1[..6];
+    let advice =
+        screen.text().lines().find_map(|it| Some(it[it.find("pd user verify")?..].replace("CODE", code)));
+    has(&run(&rig, &advice.unwrap()), &["confirmed"]);
     has(
         &run(&rig, "pd integration show shop monitoring; pd trigger 'it works' --service shop"),
         &["webhook_configs"],
