@@ -28,7 +28,10 @@ pub(super) fn describe(plan: &Plan) -> String {
         lines.push(String::new());
         let count = plan.unnamed.len();
         let are = if count == 1 { "is" } else { "are" };
-        lines.push(format!("{} {are} not in the files; --prune removes them:", count_of(count, "thing")));
+        lines.push(format!(
+            "{} {are} not in the files; pd apply --prune removes them:",
+            count_of(count, "thing")
+        ));
         let unnamed = plan.unnamed.iter().map(|it| escape(&format!("{} {}", it.kind, it.name)));
         let unnamed = shorten(unnamed, SHOWN_MAX, "more");
         lines.extend(unnamed.iter().map(|line| Tone::Faint.paint(&format!("  {line}"))));
