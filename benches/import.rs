@@ -1,7 +1,7 @@
 //! Imports an account of 2,800 users, 1,200 schedules and 1,000 services from a double of each source, twice.
 //!
-//! The first attempts from Opsgenie and Grafana OnCall lose their connection for good. Another `pd` plays PagerDuty. It fails
-//! if shifts differ, if the second import has something to do, or if one takes longer than `MAX`.
+//! The first attempt from each loses its connection for good. It fails if shifts differ, if the second import has something
+//! to do, or if one takes longer than `MAX`.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 #[path = "../tests/it/rig/mod.rs"]
@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use pd::clock::{Clock as _, SystemClock};
 use rig::Rig;
-use sources::{Size, Source, grafana, opsgenie};
+use sources::{Size, Source, grafana, opsgenie, pagerduty};
 
 const SIZE: Size = Size { users: 2_800, schedules: 1_200, services: 1_000 };
 const MAX: Duration = Duration::from_secs(300);
@@ -22,15 +22,13 @@ const MAX: Duration = Duration::from_secs(300);
 fn main() {
     interrupted("grafana-oncall", &grafana::serve(SIZE));
     let full = interrupted("opsgenie", &opsgenie::serve(opsgenie::account(SIZE)));
-    twice(&Rig::start(), "pagerduty", &command("pagerduty", &full.url(), &full.context().token));
-}
-
-fn command(kind: &str, url: &str, token: &str) -> String {
-    format!("echo {token} | pd import {kind} --from {url} --from-token-file - --retry 5s 2>&1")
+    interrupted("pagerduty", &pagerduty::serve(&full));
 }
 
 fn interrupted(kind: &str, source: &Source) -> Rig {
-    let (rig, command) = (Rig::start(), command(kind, &source.url, "secret"));
+    let rig = Rig::start();
+    let command =
+        format!("echo secret | pd import {kind} --from {} --from-token-file - --retry 5s 2>&1", source.url);
     source.traffic.lock().unwrap().breaks_after = Some(700);
     assert!(String::from_utf8_lossy(&rig.shell(&command).stdout).contains("goes on where"));
     source.traffic.lock().unwrap().breaks_after = None;

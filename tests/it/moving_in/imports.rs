@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::sources::{Size, Source, grafana, opsgenie};
+use super::sources::{Size, Source, grafana, opsgenie, pagerduty};
 use super::{LIMIT, ends, has, incident, run, start};
 use crate::rig::Rig;
 
@@ -90,6 +90,22 @@ fn an_interrupted_import_asks_for_nothing_twice() {
     let answered = source.traffic.lock().unwrap().answered.clone();
     assert_eq!(BTreeSet::from_iter(&answered).len(), answered.len());
     assert_eq!(run(&rig, "find . -path '*/import/*'"), "", "contact data are left behind");
+}
+
+#[test]
+fn an_interrupted_import_from_pagerduty_goes_on() {
+    let (account, rig) = (start(), start());
+    ends(&account, PARTLY, &import("opsgenie", &opsgenie::serve(opsgenie::account(SIZE)), ""));
+    let source = pagerduty::serve(&account);
+    source.traffic.lock().unwrap().breaks_after = Some(12);
+    has(
+        &run(&rig, &format!("! {}", import("pagerduty", &source, "--retry 5s"))),
+        &["goes on where this one was"],
+    );
+    source.traffic.lock().unwrap().breaks_after = None;
+    has(&run(&rig, &import("pagerduty", &source, "")), &["12 responses", "the same in 7 of 7 schedules"]);
+    let answered = source.traffic.lock().unwrap().answered.clone();
+    assert_eq!(BTreeSet::from_iter(&answered).len(), answered.len());
 }
 
 #[test]

@@ -1,8 +1,9 @@
-//! Doubles of Opsgenie and Grafana OnCall with made-up accounts of any size. They work out their shifts hour by hour, in
-//! their own way, so that an import's proof means something.
+//! Doubles of the sources of imports, with made-up accounts of any size. Those of Opsgenie and Grafana OnCall work out their
+//! shifts hour by hour, in their own way, so that an import's proof means something.
 
 pub(crate) mod grafana;
 pub(crate) mod opsgenie;
+pub(crate) mod pagerduty;
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -42,6 +43,17 @@ pub(crate) struct Source {
 
 impl Source {
     fn start(authorization: &'static str, pause_header: &'static str, responses: Responses) -> Self {
+        Self::start_with(authorization, pause_header, move |target| {
+            responses.get(target).or_else(|| responses.get(target.split('?').next()?)).cloned()
+        })
+    }
+
+    /// `respond` gets the path with its query.
+    fn start_with(
+        authorization: &'static str,
+        pause_header: &'static str,
+        respond: impl Fn(&str) -> Option<Value> + Send + 'static,
+    ) -> Self {
         let (listener, traffic) =
             (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::<Mutex<Traffic>>::default());
         let source =
@@ -53,7 +65,7 @@ impl Source {
                 .take_while(|it| !it.is_empty())
                 .collect();
             let target = head.first()?.strip_prefix("GET ")?.split(' ').next()?;
-            let found = responses.get(target).or_else(|| responses.get(target.split('?').next()?));
+            let found = respond(target);
             let mut traffic = traffic.lock().unwrap();
             traffic.requests += 1;
             let is_broken = traffic.requests % 2_000 == 7
