@@ -1,0 +1,41 @@
+"""Gives each sender and client a new server, and prints how many of its calls failed."""
+
+import sys
+import tempfile
+
+import clients
+import senders
+from rig import Rig
+
+RUNS = {
+    "postfix": senders.postfix,
+    "alertmanager": senders.alertmanager,
+    "zabbix": senders.zabbix,
+    "pagerduty": clients.python_pagerduty,
+    "go-pagerduty": lambda rig: rig.program(f"{clients.GO} pagerduty"),
+    "pdjs": lambda rig: rig.program(f"node {clients.PDJS}"),
+    "pagerduty-cli": clients.pagerduty_cli,
+    "pagerduty-mcp": clients.mcp,
+    "opsgenie-sdk": clients.python_opsgenie,
+    "opsgenie-go-sdk-v2": lambda rig: rig.program(f"{clients.GO} opsgenie", GENIE_KEY=rig.integration("opsgenie")),
+}
+
+# Before the name of a call for something that `pd` does not have, as its documentation says.
+ABSENT = "absent: "
+
+surprises = 0
+for name in sys.argv[1:] or RUNS:
+    with tempfile.TemporaryDirectory(prefix="pd-real-") as home, Rig(home) as rig:
+        rig.serve()
+        try:
+            RUNS[name](rig)
+        except Exception as error:
+            rig.results.append(("the run itself", repr(error)))
+    print(f"{name}: {len(rig.results)} tried, {sum(error is not None for _, error in rig.results)} failed", flush=True)
+    for call, error in rig.results:
+        if bool(error) != call.startswith(ABSENT):
+            surprises += 1
+            print(f"    UNEXPECTED {call}: {error or 'it works'}")
+        elif error:
+            print(f"    {call}")
+sys.exit(f"{surprises} unexpected results" if surprises else 0)
