@@ -99,8 +99,9 @@ impl<T: Named + DeserializeOwned, S: Send + Sync> FromRequest<S> for Bare<T> {
     async fn from_request(request: Request, _: &S) -> Result<Self, Error> {
         let json: Box<RawValue> = read(request, BODY_BYTES_MAX).await?;
         let bytes = json.get().as_bytes();
-        let fields: BTreeMap<String, IgnoredAny> = parse(bytes)?;
-        let is_wrapped = fields.is_empty() || fields.contains_key(T::ONE);
+        let fields: BTreeMap<String, Box<RawValue>> = parse(bytes)?;
+        // An object under a wrong name must be refused: as an unknown field, it would be ignored.
+        let is_wrapped = fields.contains_key(T::ONE) || fields.values().all(|it| it.get().starts_with('{'));
         Ok(Self(Body(if is_wrapped { parse(bytes)? } else { One(parse(bytes)?) })))
     }
 }

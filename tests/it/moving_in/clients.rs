@@ -31,6 +31,8 @@ fn clients_get_pagerduty_s_answers() {
         rig.rest("PUT", &window, Some(&json!({"description": "bare"})))["maintenance_window"]["summary"],
         "bare"
     );
+    let misspelt = br#"{"maintenance_windw": {"description": "lost"}}"#;
+    assert_eq!(rig.request("PUT", &window, Some(misspelt)).unwrap().status, 400);
     let total =
         |of: &str| rig.get(&format!("{of}/log_entries?total=true&limit=1")).json()["total"].as_u64().unwrap();
     let own = total(&format!("/users/{}", me["assignee"]["id"].as_str().unwrap()));
