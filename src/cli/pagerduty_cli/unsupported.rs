@@ -11,7 +11,6 @@ pub(super) const UNSUPPORTED: &[(&str, &str)] = &[
     ("service set", "`pd api PUT /services/ID`, or `pd export` and `pd apply`"),
     ("user delete", "`pd api DELETE /users/ID`"),
     ("user set", "`pd api PUT /users/ID`, or `pd export` and `pd apply`"),
-    ("user contact list", "`pd user show USER` lists the contact methods"),
     ("user contact set", "`pd user contact add`, then `pd user contact remove`"),
     ("user replace", "`pd export`, change the file, `pd apply`"),
     ("user log", "`pd audit` shows who changed what, `pd log INCIDENT` what happened"),
