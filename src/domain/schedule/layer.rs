@@ -60,7 +60,8 @@ impl Layer {
         for restriction in &self.restrictions {
             let (span, inside) = restriction.around(zone, at);
             if inside {
-                return (span, true);
+                // Without the earlier restrictions' windows, so that each instant of a span gives that same span.
+                return (span.intersection(outside), true);
             }
             outside = outside.intersection(span);
         }
@@ -161,4 +162,34 @@ impl Restriction {
 
 fn later(civil: DateTime, seconds: u32) -> DateTime {
     civil.saturating_add(SignedDuration::from_secs(i64::from(seconds)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::id::{LayerId, ObjectId};
+
+    #[test]
+    fn overlapping_restrictions_give_spans_that_do_not_overlap() {
+        let at = |hour: u64| Timestamp::EPOCH.plus(Duration::from_secs(hour * 3600));
+        let daily = |start: u32, hours: u32| Restriction {
+            day_of_week: None,
+            start_seconds: start * 3600,
+            duration_seconds: hours * 3600,
+        };
+        let layer = Layer {
+            id: LayerId(ObjectId::FIRST),
+            name: "layer".into(),
+            start: at(0),
+            end: None,
+            users: vec![UserId(ObjectId::FIRST)],
+            rotation_virtual_start: at(0),
+            turn: Duration::from_secs(DAY),
+            restrictions: vec![daily(12, 8), daily(8, 6)],
+            working_days: false,
+        };
+        for (hour, start, end) in [(9, 8, 12), (13, 12, 20)] {
+            assert_eq!(layer.window(&Zone::utc(), at(hour)), (Span { start: at(start), end: at(end) }, true));
+        }
+    }
 }
