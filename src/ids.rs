@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::domain::service::RoutingKey;
 use crate::domain::time::Timestamp;
 
 /// A source of randomness.
@@ -28,11 +27,11 @@ pub trait Ids: Debug + Send + Sync + 'static {
             .into_uuid()
     }
 
-    /// A new key for an integration or a heartbeat.
-    fn routing_key(&self) -> RoutingKey {
+    /// The bytes of a new key, such as an integration's.
+    fn key(&self) -> [u8; 16] {
         let mut random = [0; 16];
         self.fill(&mut random);
-        RoutingKey::from_random(random)
+        random
     }
 
     /// Full jitter: uniform in `0..=limit`.

@@ -75,7 +75,7 @@ async fn create(
     let integration = Box::new(NewIntegration {
         name: new.name.filter(|name| !name.is_empty()).unwrap_or_else(|| kind.clone()).into(),
         kind: kind.into(),
-        routing_key: key.unwrap_or_else(|| cx.deps().ids.routing_key()),
+        routing_key: key.unwrap_or_else(|| RoutingKey::from_random(cx.deps().ids.key())),
         setup: setup(&cx, new.settings, &Settings::default(), new.secret)?,
         vendor: new.vendor.map(|vendor| id_of("integration.vendor", &vendor)).transpose()?,
     });
@@ -125,7 +125,7 @@ fn new_address(cx: &RequestContext, service: &Service) -> String {
     let domain =
         cx.deps().settings.public_url.as_ref().and_then(|url| url.domain()).unwrap_or("pd.localhost");
     let name = if name.is_empty() { "service".to_owned() } else { name.to_lowercase() };
-    format!("{name}-{}@{domain}", &cx.deps().ids.routing_key().as_str()[..10])
+    format!("{name}-{}@{domain}", &RoutingKey::from_random(cx.deps().ids.key()).as_str()[..10])
 }
 
 fn find(cx: &RequestContext, service_id: &str, id: &str) -> Result<(Arc<Service>, Integration), Error> {

@@ -67,7 +67,7 @@ pub(super) async fn create_installation(
     url: &Url,
 ) -> Result<BootstrapResult, Error> {
     let token = api::tokens::random_token(ids);
-    let routing_key = ids.routing_key();
+    let routing_key = RoutingKey::from_random(ids.key());
     let before = Contexts::load(contexts.ok_or(Error::NoHome)?)?;
     let mut contexts = before.clone();
     let name = write_context(&mut contexts, url, &token, routing_key)?;

@@ -55,7 +55,7 @@ pub(super) async fn add_integration(
     let integration = NewIntegration {
         name: name.into(),
         kind: EVENTS_V2.into(),
-        routing_key: ids.routing_key(),
+        routing_key: RoutingKey::from_random(ids.key()),
         vendor: None,
         setup: Default::default(),
     };
