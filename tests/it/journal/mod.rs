@@ -7,6 +7,7 @@ mod faults;
 mod model;
 mod sqlite;
 mod start_later;
+mod store_marker;
 mod stores;
 mod suite;
 
