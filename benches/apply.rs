@@ -4,15 +4,11 @@
 //! run takes longer than `MAX`.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
-#[path = "../tests/it/rig/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod rig;
-
 use std::process::ExitCode;
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
-use rig::Rig;
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
 const USERS: usize = 1_000;

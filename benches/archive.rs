@@ -5,21 +5,16 @@
 //! incidents that may be merged into it.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
-#[path = "../tests/it/archive/fixture.rs"]
-#[allow(dead_code, reason = "shared with the tests")]
-mod fixture;
-
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd::archive::sqlite::SqliteArchive;
-use pd::archive::{Archive, Filter, Sort, SortBy};
-use pd::clock::{Clock, SystemClock};
-use pd::domain::id::IncidentNumber;
-use pd::domain::user::Urgency;
-
-use fixture::{Closed, at, key, service, user};
+use pd_base::clock::{Clock, SystemClock};
+use pd_domain::id::IncidentNumber;
+use pd_domain::user::Urgency;
+use pd_kit::archived::{Closed, at, key, service, user};
+use pd_store::archive::{Archive, Filter, Sort, SortBy};
+use pd_store::sqlite::archive::SqliteArchive;
 
 const COUNT: u64 = 1_000_000;
 const BATCH: u64 = 2_000;

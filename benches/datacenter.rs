@@ -6,24 +6,11 @@
 //! repeated, or a bound was exceeded, and 2 if a scenario is unknown.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
-#[path = "../tests/it/cluster/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod cluster;
-#[path = "../tests/it/datacenter/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod datacenter;
-#[path = "../tests/it/doubles/mod.rs"]
-#[allow(dead_code, reason = "shared with the tests")]
-mod doubles;
-#[path = "../tests/it/rig/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod rig;
-
 use std::process::ExitCode;
 use std::time::Duration;
 
-use cluster::{Cluster, Speed};
-use datacenter::{Failure, Installation, Pace, drill, run};
+use pd_kit::cluster::{Cluster, Speed};
+use pd_kit::datacenter::{Failure, Installation, Pace, drill, run};
 
 /// Senders for each server.
 const SENDERS: usize = 16;

@@ -5,15 +5,11 @@
 //! bound; it fails if a bound is exceeded. Other load on the machine does not change processor time.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
-#[path = "../tests/it/rig/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod rig;
-
 use std::process::ExitCode;
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
-use rig::Rig;
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::rig::{self, Rig};
 use serde_json::{Value, json};
 
 /// Number of users of the smaller installation; the rest is in proportion.

@@ -4,17 +4,11 @@
 //! to do, or if one takes longer than `MAX`.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
-#[path = "../tests/it/rig/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod rig;
-#[path = "../tests/it/moving_in/sources/mod.rs"]
-mod sources;
-
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
-use rig::Rig;
-use sources::{Size, Source, grafana, opsgenie, pagerduty};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::doubles::accounts::{Size, Source, grafana, opsgenie, pagerduty};
+use pd_kit::rig::Rig;
 
 const SIZE: Size = Size { users: 2_800, schedules: 1_200, services: 1_000 };
 const MAX: Duration = Duration::from_secs(300);

@@ -8,23 +8,23 @@
 use std::hint::black_box;
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
-use pd::domain::command::{
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::time::Timestamp;
+use pd_domain::command::{
     Actor, Bootstrap, Command, CommandOutput, CommandResult, EscalationRuleFields, NewUser, Operation,
     PolicyChange, ServiceChange,
 };
-use pd::domain::id::{IdKey, ObjectId, PolicyId, ScheduleId, UserId};
-use pd::domain::incidents::decide::decide;
-use pd::domain::incidents::input::Input;
-use pd::domain::incidents::oncall::{OnCallQuery, on_call_entries};
-use pd::domain::incidents::state::State;
-use pd::domain::policy::{Strategy, Target};
-use pd::domain::schedule::changes::{CalendarChange, LayerFields, NewOverride, ScheduleChange};
-use pd::domain::schedule::{Restriction, Span};
-use pd::domain::sealed::{Sealed, SealedKey};
-use pd::domain::service::RoutingKey;
-use pd::domain::time::Timestamp;
-use pd::domain::user::Role;
+use pd_domain::id::{IdKey, ObjectId, PolicyId, ScheduleId, UserId};
+use pd_domain::incidents::decide::decide;
+use pd_domain::incidents::input::Input;
+use pd_domain::incidents::oncall::{OnCallQuery, on_call_entries};
+use pd_domain::incidents::state::State;
+use pd_domain::policy::{Strategy, Target};
+use pd_domain::schedule::changes::{CalendarChange, LayerFields, NewOverride, ScheduleChange};
+use pd_domain::schedule::{Restriction, Span};
+use pd_domain::sealed::{Sealed, SealedKey};
+use pd_domain::service::RoutingKey;
+use pd_domain::user::Role;
 use uuid::Uuid;
 
 /// 2026-03-01T00:00:00Z.

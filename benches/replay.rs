@@ -9,24 +9,11 @@
 //! seconds. The exit code is 1 if a bound was exceeded or no harm was done, and 2 for an unknown argument.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
-#[path = "../tests/it/cluster/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod cluster;
-#[path = "../tests/it/datacenter/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod datacenter;
-#[path = "../tests/it/doubles/mod.rs"]
-#[allow(dead_code, reason = "shared with the tests")]
-mod doubles;
-#[path = "../tests/it/rig/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod rig;
-
 use std::process::ExitCode;
 use std::time::Duration;
 
-use cluster::{Cluster, Speed};
-use datacenter::{Course, Trouble, replay, warm_up};
+use pd_kit::cluster::{Cluster, Speed};
+use pd_kit::datacenter::{Course, Trouble, replay, warm_up};
 
 const TROUBLES: [(&str, Trouble); 3] =
     [("jobs", Trouble::Jobs), ("overload", Trouble::Overload), ("repair", Trouble::Repair)];

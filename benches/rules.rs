@@ -7,19 +7,19 @@
 
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
-use pd::domain::command::{Actor, Bootstrap, Command, CommandResult, NewUser, Operation};
-use pd::domain::event::{DedupKey, Event, EventAction, EventAddress, EventExcerpt, RawBody, Severity};
-use pd::domain::expression::Condition;
-use pd::domain::id::IdKey;
-use pd::domain::incidents::decide::decide;
-use pd::domain::incidents::input::Input;
-use pd::domain::incidents::state::State;
-use pd::domain::rule::{Actions, Rule, RuleScope};
-use pd::domain::sealed::{Sealed, SealedKey};
-use pd::domain::service::RoutingKey;
-use pd::domain::time::Timestamp;
-use pd::domain::user::Role;
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::time::Timestamp;
+use pd_domain::command::{Actor, Bootstrap, Command, CommandResult, NewUser, Operation};
+use pd_domain::event::{DedupKey, Event, EventAction, EventAddress, EventExcerpt, RawBody, Severity};
+use pd_domain::expression::Condition;
+use pd_domain::id::IdKey;
+use pd_domain::incidents::decide::decide;
+use pd_domain::incidents::input::Input;
+use pd_domain::incidents::state::State;
+use pd_domain::rule::{Actions, Rule, RuleScope};
+use pd_domain::sealed::{Sealed, SealedKey};
+use pd_domain::service::RoutingKey;
+use pd_domain::user::Role;
 use uuid::Uuid;
 
 const EVENTS: usize = 2_000;

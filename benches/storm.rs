@@ -4,22 +4,15 @@
 //! `cargo bench --bench storm` prints what the providers have seen, and fails if a bound is exceeded.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
-#[path = "../tests/it/doubles/mod.rs"]
-#[allow(dead_code, reason = "shared with the tests")]
-mod doubles;
-#[path = "../tests/it/rig/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod rig;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use doubles::{pushover, smtp, twilio};
-use pd::clock::{Clock as _, SystemClock};
-use pd::domain::channel::Channel;
-use pd::domain::notify::limits::PROVIDER_PATIENCE;
-use rig::{Rig, poll};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_domain::channel::Channel;
+use pd_domain::notify::limits::PROVIDER_PATIENCE;
+use pd_kit::doubles::{pushover, smtp, twilio};
+use pd_kit::rig::{self, Rig, poll};
 use serde_json::{Value, json};
 
 const SERVICES: usize = 50;

@@ -6,5 +6,5 @@ fn main() -> ExitCode {
     // Before any TLS, since several providers may be compiled in. It fails only if a provider was installed before, and
     // none was.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
-    pd::cli::main(std::env::args_os())
+    pd_cli::main(std::env::args_os())
 }

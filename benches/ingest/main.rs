@@ -12,26 +12,11 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
-#[path = "../../tests/it/cluster/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod cluster;
 mod comparator;
-#[path = "../../tests/it/datacenter/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod datacenter;
-#[path = "../../tests/it/doubles/mod.rs"]
-#[allow(dead_code, reason = "shared with the tests")]
-mod doubles;
-#[allow(dead_code, reason = "shared with the benchmark of the state")]
-mod load;
 mod overload;
 mod quorum;
 mod receiver;
-#[path = "../../tests/it/rig/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod rig;
 mod senders;
-mod server;
 
 use std::fmt::Display;
 use std::fs::File;
@@ -40,11 +25,13 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::bench::load::{self, End, Load, Plan, Template};
+use pd_kit::bench::server;
+use pd_kit::rig::Rig;
+
 use comparator::Comparator;
-use load::{End, Load, Plan, Template};
-use pd::clock::{Clock as _, SystemClock};
 use receiver::Receiver;
-use rig::Rig;
 
 const CONNECTIONS: u64 = 64;
 /// Number of connections on a cluster, where each waits longer for its response.

@@ -4,11 +4,12 @@
 
 use std::time::Duration;
 
+use pd_kit::bench::load::{self, End, Load, Plan, Template};
+use pd_kit::bench::server;
+use pd_kit::rig::Rig;
 use serde_json::json;
 
-use crate::load::{self, End, Load, Plan, Template};
-use crate::rig::Rig;
-use crate::{TIMEOUT, figure, millis, plan, server};
+use crate::{TIMEOUT, figure, millis, plan};
 
 /// A small limit for waiting events, so that the load is too high for the store rather than for the processors.
 const CONFIG: &str = "[limits]\nwaiting = \"1MiB\"\n";

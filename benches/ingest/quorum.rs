@@ -5,8 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
-use pd::ids::{Ids as _, SystemIds};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::ids::{Ids as _, SystemIds};
+use pd_kit::bench::load::{self, End, Load, Template};
+use pd_kit::bench::server;
+use pd_kit::cluster::{Cluster, Datacenter, Speed};
+use pd_kit::datacenter::{Installation, configuration};
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -16,10 +20,7 @@ use scylla::statement::unprepared::Statement;
 use scylla::value::{CqlValue, Row};
 use tokio::runtime::Runtime;
 
-use crate::cluster::{Cluster, Datacenter, Speed};
-use crate::datacenter::{Installation, configuration};
-use crate::load::{End, Load, Template};
-use crate::{Options, TIMEOUT, figure, load, millis, plan, server};
+use crate::{Options, TIMEOUT, figure, millis, plan};
 
 /// The interval of each connection at the lower of the two loads for which statements are counted.
 const SLOW: Duration = Duration::from_secs(1);
@@ -164,7 +165,7 @@ impl Driver {
         let (keyspace, _) = table.split_once('.').expect("just made");
         let rig = &installation.servers[0];
         let body = Template::trigger(&rig.context().address, &rig.context().routing_key).body();
-        let replication = crate::cluster::REPLICATION;
+        let replication = pd_kit::cluster::REPLICATION;
         self.runtime.block_on(async {
             for statement in [
                 format!("CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {replication}"),

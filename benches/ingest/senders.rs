@@ -1,13 +1,14 @@
 //! The endpoints for other senders, compared with `/v2/enqueue`; and mail, with the memory that it takes.
 
-use pd::clock::{Clock as _, SystemClock};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::bench::load::{self, End, KEY, Template};
+use pd_kit::bench::server;
+use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::rig::Rig;
+use pd_kit::rig::smtp::{CONFIG, Client};
 use serde_json::{Value, json};
 
-use crate::doubles::http::{Reply, Server};
-use crate::load::{self, End, KEY, Template};
-use crate::rig::Rig;
-use crate::rig::smtp::{CONFIG, Client};
-use crate::{Options, TIMEOUT, figure, median, plan, server};
+use crate::{Options, TIMEOUT, figure, median, plan};
 
 const RATIO_MIN: f64 = 0.5;
 const MEMORY_MAX: u64 = 256 << 20;

@@ -9,17 +9,14 @@
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
 mod mutants;
-#[path = "../../tests/it/simulation/mod.rs"]
-#[allow(dead_code, unreachable_pub, reason = "shared with the tests")]
-mod simulation;
 
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use pd::clock::{Clock as _, SystemClock};
-use simulation::{Mode, Report, Tally, examine};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::simulation::{self, Mode, Report, Tally, examine};
 
 struct Arguments(Vec<String>);
 
@@ -56,7 +53,7 @@ fn main() -> ExitCode {
     }
     let seeds = arguments.number("--seeds", 200);
     if arguments.has("--mutants") {
-        if !pd::mutants::ENABLED {
+        if !pd_base::mutants::ENABLED {
             println!("this build has no deliberate bugs: add `--features mutants`");
             return ExitCode::FAILURE;
         }

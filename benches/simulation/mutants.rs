@@ -4,9 +4,8 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::thread;
 
-use pd::mutants::{self, Mutant};
-
-use crate::simulation::{Mode, run};
+use pd_base::mutants::{self, Mutant};
+use pd_kit::simulation::{Mode, run};
 
 /// Tries seeds from `from` on for each bug, until one finds it or `seeds` were tried.
 pub(super) fn search(from: u64, seeds: u64, modes: &[Mode], only: Option<&str>) -> ExitCode {

@@ -6,24 +6,16 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
-#[path = "../ingest/load.rs"]
-#[allow(dead_code, reason = "shared with the other benchmark")]
-mod load;
-#[path = "../../tests/it/rig/mod.rs"]
-#[allow(dead_code, unused_imports, reason = "shared with the tests")]
-mod rig;
-#[path = "../ingest/server.rs"]
-#[allow(dead_code, reason = "shared with the other benchmark")]
-mod server;
 mod snapshot;
 
 use std::fmt::Display;
 use std::time::Duration;
 
-use load::{End, Load, Plan};
-use pd::clock::{Clock as _, SystemClock};
-use rig::Rig;
-use rig::http::Connection;
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::bench::load::{self, End, Load, Plan};
+use pd_kit::bench::server;
+use pd_kit::rig::Rig;
+use pd_kit::rig::http::Connection;
 
 const CONNECTIONS: usize = 64;
 const TIMEOUT: Duration = Duration::from_secs(300);

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::bench::load::{self, End, Load, Plan};
+use pd_kit::rig::Rig;
 use rusqlite::{Connection, OpenFlags};
 
-use crate::load::{self, End, Load, Plan};
-use crate::rig::Rig;
 use crate::{figure, millis, plan};
 
 /// The length of a measurement window, each with its own load.

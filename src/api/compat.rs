@@ -2,18 +2,18 @@
 
 use axum::extract::Path;
 use http::StatusCode;
+use pd_domain::access::Access::Observe;
+use pd_domain::id::PriorityId;
+use pd_wire::rest::compat::{Abilities, License, LicenseAllocation, Vendor};
+use pd_wire::rest::reference::Reference;
+use pd_wire::rest::user::Role;
 use strum::VariantArray as _;
 
-use super::context::RequestContext;
-use super::error::{Error, Reply};
-use super::fields::contains;
-use super::reply;
 use super::routes::Routes;
-use crate::domain::access::Access::Observe;
-use crate::domain::id::PriorityId;
-use crate::wire::rest::compat::{Abilities, License, LicenseAllocation, Vendor};
-use crate::wire::rest::reference::Reference;
-use crate::wire::rest::user::Role;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::contains;
+use crate::rest::reply;
 
 /// PagerDuty's names of what this installation can do.
 const ABILITIES: [&str; 5] = ["manage_api_keys", "manage_schedules", "read_only_users", "teams", "urgencies"];

@@ -6,31 +6,32 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use axum::Router;
+use pd_base::clock::SharedClock;
+use pd_base::ids::SharedIds;
+use pd_channels::answers::Callbacks;
+use pd_domain::command::{Actor, CommandResult, Operation};
+use pd_domain::event::EventAddress;
+use pd_domain::id::UserId;
+use pd_domain::incident::{Incident, StoredEvent};
+use pd_domain::incidents::state::State;
+use pd_domain::notify;
+use pd_domain::user::Channel;
+use pd_pipeline::ingest::RejectReason;
+use pd_pipeline::keyring::Keyring;
+use pd_senders::inbound::Inbound;
+use pd_senders::inbound::mail::Replies;
+use pd_store::archive::Archive;
+use pd_store::journal;
+use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
+use pd_wire::rest::integration::Arrival;
+use pd_wire::rest::mail_relay::MailRelay;
+use pd_wire::rest::message_preview::MessagePreview;
+use pd_wire::status::{Process, ProcessReport};
 use tokio::sync::watch;
 use url::Url;
 use uuid::Uuid;
 
 use super::stream;
-use crate::archive::Archive;
-use crate::clock::SharedClock;
-use crate::deliver::answers::Callbacks;
-use crate::domain::command::{Actor, CommandResult, Operation};
-use crate::domain::event::EventAddress;
-use crate::domain::id::UserId;
-use crate::domain::incident::{Incident, StoredEvent};
-use crate::domain::incidents::state::State;
-use crate::domain::notify;
-use crate::domain::user::Channel;
-use crate::ids::SharedIds;
-use crate::inbound::mail::Replies;
-use crate::ingest::RejectReason;
-use crate::journal;
-use crate::keyring::Keyring;
-use crate::wire::rest::drill::{Drill, DrillKind, NewDrill};
-use crate::wire::rest::integration::Arrival;
-use crate::wire::rest::mail_relay::MailRelay;
-use crate::wire::rest::message_preview::MessagePreview;
-use crate::wire::status::{Process, ProcessReport};
 
 #[derive(Clone)]
 pub struct Deps {
@@ -158,6 +159,23 @@ pub trait Senders: Send + Sync + 'static {
         to: &[String],
         replies: &dyn Replies,
     ) -> Result<(), RejectReason>;
+}
+
+#[async_trait]
+impl Senders for Inbound {
+    fn arrivals(&self, after: u64) -> Vec<Arrival> {
+        self.intake().arrivals(after)
+    }
+
+    async fn accept_mail(
+        &self,
+        raw: &[u8],
+        from: Option<String>,
+        to: &[String],
+        replies: &dyn Replies,
+    ) -> Result<(), RejectReason> {
+        Inbound::accept_mail(self, raw, from, to, replies).await
+    }
 }
 
 /// Failures that this process injects into itself.

@@ -6,9 +6,9 @@ use axum::Router;
 use axum::handler::Handler;
 use axum::routing::{self, MethodRouter};
 use http::Method;
+use pd_domain::access::Access;
 
-use super::context::Api;
-use crate::domain::access::Access;
+use crate::rest::context::Api;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Route {
@@ -116,9 +116,10 @@ pub(super) fn find(table: &[Route], method: &Method, path: &str) -> Route {
 
 #[cfg(test)]
 mod tests {
+    use pd_base::kind::Kind;
+    use pd_domain::access::Access::{Administer, Configure, Observe, Respond};
+
     use super::*;
-    use crate::domain::access::Access::{Administer, Configure, Observe, Respond};
-    use crate::kind::Kind;
 
     #[test]
     fn what_is_unknown_is_for_administrators() {

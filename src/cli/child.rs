@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use pd_base::clock::{Clock, within};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::Child;
-
-use crate::clock::{Clock, within};
 
 /// `None` after the child was waited for: the system may give its id to another process.
 pub(super) fn pid(child: &Child) -> Option<Pid> {

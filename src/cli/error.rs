@@ -2,10 +2,12 @@
 
 use std::io;
 
+use pd_base::config;
+use pd_client::{contexts, spool};
+use pd_server::offline;
+
 use super::lookup;
 use super::output::Output;
-use crate::client::{self, contexts, spool};
-use crate::{config, daemon, offline};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(test, derive(strum::EnumIter))]
@@ -156,7 +158,7 @@ fn classify(error: &anyhow::Error) -> (Exit, Option<String>) {
     if let Some(error) = error.downcast_ref::<CliError>() {
         return (error.exit, error.hint.clone());
     }
-    if let Some(error) = error.downcast_ref::<client::Error>() {
+    if let Some(error) = error.downcast_ref::<pd_client::Error>() {
         return client_error(error);
     }
     if let Some(error) = error.downcast_ref::<contexts::Error>() {
@@ -169,7 +171,7 @@ fn classify(error: &anyhow::Error) -> (Exit, Option<String>) {
         // A configuration error's own message says how to correct it.
         return (Exit::Usage, None);
     }
-    if let Some(error) = error.downcast_ref::<daemon::Error>() {
+    if let Some(error) = error.downcast_ref::<pd_server::Error>() {
         return (Exit::Failed, error.hint());
     }
     if let Some(error) = error.downcast_ref::<offline::Error>() {
@@ -178,8 +180,8 @@ fn classify(error: &anyhow::Error) -> (Exit, Option<String>) {
     (Exit::Failed, None)
 }
 
-fn client_error(error: &client::Error) -> (Exit, Option<String>) {
-    use client::Error;
+fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
+    use pd_client::Error;
     match error {
         Error::Unreachable { .. } => (
             Exit::Unreachable,
@@ -257,7 +259,7 @@ mod tests {
             assert!(report.hint.unwrap_or_default().contains(hint), "{error:#}");
         };
         let url = || "http://a".to_owned();
-        let unavailable = |status| client::Error::Unavailable {
+        let unavailable = |status| pd_client::Error::Unavailable {
             url: url(),
             status,
             message: String::new(),
@@ -266,17 +268,21 @@ mod tests {
         check(CliError::usage("no", "do this").into(), 2, "do this");
         check(CliError::unreachable("no").into(), 6, "pd spool flush");
         check(anyhow::anyhow!("no"), 1, "");
-        check(client::Error::Unreachable { url: url(), reason: "r".into() }.into(), 6, "pd serve");
+        check(pd_client::Error::Unreachable { url: url(), reason: "r".into() }.into(), 6, "pd serve");
         check(unavailable(503).into(), 6, "pd status");
         check(unavailable(429).into(), 6, "busy");
-        check(client::Error::Auth { message: "m".into() }.into(), 4, "PD_TOKEN");
-        let not_found = |path: &str| client::Error::NotFound { message: "m".into(), path: path.into() };
+        check(pd_client::Error::Auth { message: "m".into() }.into(), 4, "PD_TOKEN");
+        let not_found = |path: &str| pd_client::Error::NotFound { message: "m".into(), path: path.into() };
         check(not_found("/incidents/12").into(), 5, "pd list --all");
         check(not_found("/schedules/P1A2B3C/overrides/Q1").into(), 5, "pd override list");
-        let several = client::Error::Ambiguous { name: "Q1A2".into(), candidates: vec!["Q1A2B".into()] };
+        let several = pd_client::Error::Ambiguous { name: "Q1A2".into(), candidates: vec!["Q1A2B".into()] };
         check(several.into(), 2, "more of the id");
-        check(client::Error::PdOnly { path: "/undo".into() }.into(), 1, "pd help pagerduty");
-        check(client::Error::Refused { status: 400, message: "m".into(), errors: Vec::new() }.into(), 1, "");
+        check(pd_client::Error::PdOnly { path: "/undo".into() }.into(), 1, "pd help pagerduty");
+        check(
+            pd_client::Error::Refused { status: 400, message: "m".into(), errors: Vec::new() }.into(),
+            1,
+            "",
+        );
         let unknown = contexts::Error::Unknown { name: "prd".into(), known: vec!["prod".into()] };
         check(unknown.into(), 2, "did you mean `prod`?");
         check(contexts::Error::Exists("a".into()).into(), 2, "--force");

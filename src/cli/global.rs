@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command};
+use pd_client::{Secret, contexts};
 use url::Url;
 
 use super::error::CliError;
 use super::output::{ColorMode, Filter, Format, OutputOptions, Sort, Template, Transformation};
 use super::time_args::length;
-use crate::client::{Secret, contexts};
 
 const HEADING: &str = "Global options";
 

@@ -4,9 +4,9 @@ use std::io::{ErrorKind, Read as _};
 use std::path::Path;
 
 use anyhow::Context as _;
+use pd_base::encoding::{self, HeadAndTail, truncate_middle};
 
 use super::session::read_stdin;
-use crate::encoding::{self, HeadAndTail, truncate_middle};
 
 /// Bytes that are kept of the beginning, and of the end, of a program's output.
 const BYTES_HELD: usize = 128 << 10;

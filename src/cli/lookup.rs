@@ -1,15 +1,15 @@
 //! Finds configuration objects for all commands: by id, name, e-mail address or a part of the name.
 
+use pd_base::config::nearest;
+use pd_base::kind::Kind;
+use pd_client::names::{self, NameMatch, display_name};
+use pd_client::{Client, Request, pages};
 use serde_json::{Value, json};
 
 use super::error::CliError;
 use super::output::escape;
 use super::session::Session;
-use super::view::text;
-use crate::client::names::{self, NameMatch, display_name};
-use crate::client::{self, Client, Request, pages};
-use crate::config::nearest;
-use crate::kind::Kind;
+use crate::incidents::view::text;
 
 /// The command that lists the objects of a kind.
 fn list_command(kind: Kind) -> String {
@@ -47,7 +47,7 @@ pub(super) fn reference(kind: Kind, id: impl Into<Value>) -> Value {
 /// The token's own user.
 pub(super) async fn current_user(client: &Client) -> anyhow::Result<Value> {
     match client.fetch(&Request::get("/users/me"), "user").await {
-        Err(client::Error::Refused { .. }) => {
+        Err(pd_client::Error::Refused { .. }) => {
             let message = "the token belongs to the account, not to a user";
             Err(CliError::usage(message, "use the token of a user: `pd key create LABEL --user USER`").into())
         }
@@ -82,7 +82,7 @@ async fn find_cached(
         let names = kind.names();
         match client.fetch(&Request::get(format!("/{}/{name}", names.plural)), names.singular).await {
             // A name may look like an id: `PRIMARY` does.
-            Err(client::Error::NotFound { .. }) => {}
+            Err(pd_client::Error::NotFound { .. }) => {}
             answer => return Ok(answer?),
         }
     }
@@ -157,7 +157,7 @@ pub(super) fn pick_for_removal<'v>(
     Ok(it)
 }
 
-async fn fetch_all(client: &Client, kind: Kind) -> Result<Vec<Value>, client::Error> {
+async fn fetch_all(client: &Client, kind: Kind) -> Result<Vec<Value>, pd_client::Error> {
     let mut request = Request::get(format!("/{}", kind.names().plural));
     if kind == Kind::Window {
         // Past windows can be neither ended nor deleted.
@@ -188,7 +188,7 @@ pub(super) fn match_name<'v>(kind: Kind, found: &'v [Value], name: &str) -> Resu
                 escape(&format!("{} {name}{email}", text(&it["id"])))
             };
             let candidates = several.iter().map(candidate).collect();
-            let error = client::Error::Ambiguous { name: escape(name), candidates };
+            let error = pd_client::Error::Ambiguous { name: escape(name), candidates };
             let hint = format!("give more of the name, or the id; `{list}` shows them all");
             Err(CliError::usage(error.to_string(), hint))
         }

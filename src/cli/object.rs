@@ -2,6 +2,9 @@
 
 use clap::Arg;
 use http::Method;
+use pd_base::kind::Kind;
+use pd_client::names::display_name;
+use pd_client::{Client, Request, pages};
 use serde_json::{Value, json};
 
 use super::dry_run::DryRun;
@@ -10,10 +13,7 @@ use super::lookup;
 use super::output::{Column, TimeFormat, Tone, escape};
 use super::references::{self, UsedBy};
 use super::session::Session;
-use super::view::text;
-use crate::client::names::display_name;
-use crate::client::{self, Client, Request, pages};
-use crate::kind::Kind;
+use crate::incidents::view::text;
 
 /// How the objects of a kind are shown and deleted.
 #[derive(Clone, Copy, Debug)]
@@ -195,7 +195,7 @@ impl Object {
         match client.send(&request).await {
             Ok(_) => Ok(()),
             // The server's text does not name the users of the object: PagerDuty's clients compare it.
-            Err(error @ client::Error::Refused { .. }) => {
+            Err(error @ pd_client::Error::Refused { .. }) => {
                 let in_use = self.in_use_error(client, it, &error.to_string()).await;
                 Err(in_use.map_or_else(|| error.into(), Into::into))
             }

@@ -1,13 +1,13 @@
 //! Names what still uses an object that cannot be deleted, where the server only says that something does.
 
+use pd_base::kind::Kind;
+use pd_client::names::{display_name, shorten};
+use pd_client::{Client, Request, pages};
 use serde_json::Value;
 
 use super::error::CliError;
 use super::output::escape;
-use super::view::{items, text};
-use crate::client::names::{display_name, shorten};
-use crate::client::{Client, Request, pages};
-use crate::kind::Kind;
+use crate::incidents::view::{items, text};
 
 const LISTED_MAX: usize = 10;
 

@@ -5,6 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use pd_base::clock::{SharedClock, SystemClock};
+use pd_base::config::BaseDirs;
+use pd_base::encoding;
+use pd_base::ids::{SharedIds, SystemIds};
+use pd_base::time::Timestamp;
+use pd_client::contexts::{self, Context, Contexts, Prompting, TokenSource};
+use pd_client::spool::{self, Entry, FlushResult, Spool};
+use pd_client::token::readable_by_others;
+use pd_client::{Client, Secret, ServerKind, Target, Timeouts, incidents};
 use rustix::fs::Mode;
 use serde_json::Value;
 use url::Url;
@@ -12,16 +21,7 @@ use url::Url;
 use super::error::{CliError, Exit, report};
 use super::global::Global;
 use super::output::{Column, Output};
-use super::view::count_of;
-use crate::client::contexts::{self, Context, Contexts, Prompting, TokenSource};
-use crate::client::spool::{self, Entry, FlushResult, Spool};
-use crate::client::token::readable_by_others;
-use crate::client::{Client, Secret, ServerKind, Target, Timeouts, incidents};
-use crate::clock::{SharedClock, SystemClock};
-use crate::config::BaseDirs;
-use crate::domain::time::Timestamp;
-use crate::encoding;
-use crate::ids::{SharedIds, SystemIds};
+use crate::incidents::view::count_of;
 
 /// How long to retry an unreachable server.
 const RETRY: Duration = Duration::from_secs(2);
@@ -271,7 +271,7 @@ impl Session {
         let client = self.new_client(target, RETRY)?;
         if !self.flush(&client).await {
             // After a reboot, no background process sends the rest.
-            super::spool::retry::start(self);
+            crate::client::spool::retry::start(self);
         }
         Ok(client)
     }

@@ -4,8 +4,7 @@ use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Command, Error};
-
-use crate::config::nearest;
+use pd_base::config::nearest;
 
 /// The nearest name or alias among the subcommands of `above`.
 pub(super) fn nearest_command<'c>(above: &'c Command, typed: &str) -> Option<&'c str> {

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use jiff::civil::DateTime;
 use jiff::tz::{TimeZone, TimeZoneDatabase};
+use pd_base::address;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 
 use super::error::CliError;
 use super::output::escape;
 use super::session;
-use crate::address;
-use crate::domain::schedule::zone::Zone;
-use crate::domain::time::Timestamp;
 
 pub(super) use length::length;
 pub(super) use read::Direction;

@@ -4,9 +4,8 @@ use std::error::Error;
 use std::io;
 use std::net::IpAddr;
 
+use pd_base::time::Timestamp;
 use rustls::CertificateError;
-
-use crate::domain::time::Timestamp;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct CertificateProblem {

@@ -25,8 +25,8 @@ use url::Url;
 use super::private_file;
 use super::target::{Secret, ServerKind, Target};
 pub use super::token::{Prompting, TokenSource};
-use crate::config::{self, Reader, Section};
-use crate::{address, encoding};
+use pd_base::config::{self, Reader, Section};
+use pd_base::{address, encoding};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

@@ -1,13 +1,13 @@
 //! Sends events of PagerDuty's Events API v2.
 
 use http::Method;
+use pd_base::kind::EVENTS_V2;
 use serde_json::Value;
 
 use super::error::Error;
 use super::http::{Client, Request};
 use super::names::{self, NameMatch, display_name};
 use super::pages;
-use crate::kind::EVENTS_V2;
 
 /// The field of an event that names its service, until the service's routing key is looked up.
 pub const SERVICE_FIELD: &str = "service";

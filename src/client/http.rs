@@ -6,6 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::Method;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, FROM, USER_AGENT};
+use pd_base::backoff::Backoff;
+use pd_base::clock::{SharedClock, within};
+use pd_base::ids::SharedIds;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use url::Url;
@@ -15,9 +18,6 @@ use super::pd_only;
 use super::response::{connection_error, read_body, retry_after, root_cause};
 use super::saved::SavedResponses;
 use super::target::{ServerKind, Target};
-use crate::backoff::Backoff;
-use crate::clock::{SharedClock, within};
-use crate::ids::SharedIds;
 
 /// Timeout of a connection to one endpoint.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);

@@ -2,9 +2,8 @@
 
 use std::borrow::Cow;
 
+use pd_base::address::email;
 use serde_json::Value;
-
-use crate::address::email;
 
 #[derive(Clone, PartialEq, Debug)]
 pub enum NameMatch<'v> {

@@ -7,11 +7,11 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use pd_base::mutex::Mutex;
+use pd_base::time::Timestamp;
 use sha2::{Digest as _, Sha256};
 
 use super::{Request, Secret, Target, private_file};
-use crate::domain::time::Timestamp;
-use crate::mutex::Mutex;
 
 /// Older responses are not used: the account has changed too much since.
 const AGE_MAX: Duration = Duration::from_secs(6 * 60 * 60);

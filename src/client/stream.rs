@@ -11,10 +11,11 @@ use serde_json::Value;
 
 use self::decode::{Decoder, RawEvent};
 pub use self::follow::{StreamFollower, StreamUpdate};
+use pd_base::clock::{SharedClock, within};
+use pd_wire::stream::{Change, Event};
+
 use super::error::Error;
 use super::http::{Client, Connection};
-use crate::clock::{SharedClock, within};
-use crate::wire::stream::{Change, Event};
 
 /// The server sends something every ten seconds, so a connection that is silent for this long is broken.
 pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -1,6 +1,6 @@
 //! Converts the UTC times in the server's sentences to the reader's time zone.
 
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
 
 /// How long `2026-01-05T07:00:00Z` is.
 const TIME_LENGTH: usize = 20;

@@ -7,8 +7,9 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
+use pd_base::encoding;
+
 use super::target::Secret;
-use crate::encoding;
 
 /// Timeout of a command that may prompt: for a passphrase, or a touch of a security key.
 const PROMPT_TIMEOUT: Duration = Duration::from_secs(60);

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::incidents::state::State;
-use super::time::Timestamp;
 use super::token::{Scope, Token};
 use super::user::{Role, User};
 
@@ -102,7 +103,7 @@ pub fn last_administrator(state: &State, now: Timestamp) -> Option<Administrator
 mod tests {
     use super::Access::{Administer, Configure, ManageSelf, Observe, Respond};
     use super::*;
-    use crate::domain::incidents::tests::world::World;
+    use crate::incidents::tests::world::World;
 
     #[test]
     fn a_token_may_do_no_more_than_its_scope_its_role_and_its_user() {

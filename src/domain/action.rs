@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
@@ -10,7 +11,6 @@ use super::incident::{Acknowledgement, Agent, Assignment, Escalation, Group, Hol
 use super::responder::Reply;
 use super::schedule::Override;
 use super::support_hours::UrgencyChange;
-use super::time::Timestamp;
 
 /// How long an action can be undone.
 pub const UNDO_WITHIN: Duration = Duration::from_secs(10 * 60);

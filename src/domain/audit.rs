@@ -6,12 +6,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
 use super::command::Actor;
 use super::id::ObjectId;
-use super::time::Timestamp;
 
 pub const CHANGES_MAX: usize = 5_000;
 pub const RETENTION: Duration = Duration::from_secs(400 * 24 * 60 * 60);

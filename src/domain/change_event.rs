@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::fields::is_default;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::id::{IntegrationId, ServiceId};
 use super::incidents::state::State;
 use super::service::RoutingKey;
-use super::time::Timestamp;
-use crate::fields::is_default;
 
 /// Number of change events that a service keeps.
 pub const CHANGE_EVENTS_MAX: usize = 100;

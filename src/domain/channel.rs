@@ -1,5 +1,5 @@
 //! The list of channels by which messages reach users, and objects that subscribe to events. Whatever differs by channel
-//! follows from it; `crate::deliver` has how each checks its addresses and sends.
+//! follows from it; `pd_channels` has how each checks its addresses and sends.
 
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};

@@ -6,6 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::fields::{is_default, present};
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::VariantNames;
 use uuid::Uuid;
@@ -30,11 +33,8 @@ use super::sealed::{Sealed, SealedKey};
 use super::service::{Grouping, IntegrationSetup, RoutingKey, UrgencyRule};
 use super::support_hours::{ScheduledAction, SupportHours};
 use super::team::TeamChange;
-use super::time::Timestamp;
 use super::token::Scope;
 use super::user::{Channel, NotificationRule, Occasion, Role, Urgency};
-use crate::fields::{is_default, present};
-use crate::kind::Kind;
 
 /// A requested change.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 use serde::{Deserialize, Serialize};
-
-use super::schedule::zone::Zone;
-use super::time::Timestamp;
 
 const EXPRESSION_BYTES_MAX: usize = 255;
 /// Runs that are passed over where the clocks go back: one a minute, for up to three hours.

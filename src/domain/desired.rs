@@ -7,6 +7,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::fields::is_default;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::command::{NewContactMethod, PolicyChange, ServiceChange};
@@ -23,10 +26,7 @@ use super::schedule::Restriction;
 use super::sealed::{Sealed, SealedKey};
 use super::service::{IntegrationSetup, RoutingKey};
 use super::team::TeamRole;
-use super::time::Timestamp;
 use super::user::{Channel, Occasion, Role, Urgency};
-use crate::fields::is_default;
-use crate::kind::Kind;
 
 /// Fingerprint of an e-mail address, which identifies a user.
 pub type EmailFingerprint = Arc<str>;

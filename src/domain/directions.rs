@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
+use pd_base::fields::is_default;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::id::{IntegrationId, PolicyId, PriorityId, UserId};
 use super::incident::AlertPosition;
-use super::time::Timestamp;
-use crate::fields::is_default;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Directions {

@@ -3,13 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 use uuid::Uuid;
 
 use super::directions::Directions;
 use super::service::RoutingKey;
-use super::time::Timestamp;
 
 /// Where an event is stored: a door's journal, the entry, and the index in that entry.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::fields::present;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
 
@@ -12,9 +15,6 @@ use super::id::{HeartbeatId, ObjectId, ServiceId};
 use super::incidents::state::State;
 use super::incidents::table::{Object, Table};
 use super::service::RoutingKey;
-use super::time::Timestamp;
-use crate::fields::present;
-use crate::kind::Kind;
 
 /// Longer details are cut.
 pub const DETAIL_CHARS_MAX: usize = 1_024;

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
@@ -19,7 +20,6 @@ use super::responder::{Reply, Responder};
 use super::rule::{AmendedFields, RuleEffect, RuleRef};
 use super::schedule::LevelOnCall;
 use super::support_hours::UrgencyChange;
-use super::time::Timestamp;
 use super::user::{Channel, Urgency};
 
 /// A problem of a service that responders work on.

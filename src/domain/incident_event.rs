@@ -1,5 +1,6 @@
 //! What happens to incidents, as PagerDuty's webhooks name it.
 
+use pd_base::fields::is_default;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
 
@@ -7,7 +8,6 @@ use super::action::ActionKind;
 use super::id::UserId;
 use super::incident::{EscalateReason, Incident, LogEntry, LogEntryKind};
 use super::responder::Reply;
-use crate::fields::is_default;
 
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, VariantArray, IntoStaticStr,

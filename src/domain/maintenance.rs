@@ -4,6 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::civil::{Date, Weekday};
+use pd_base::fields::present;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 use serde::{Deserialize, Serialize};
 
 use super::expression::Condition;
@@ -11,10 +15,6 @@ use super::id::{MaintenanceWindowId, ObjectId, ServiceId};
 use super::incident::Agent;
 use super::incidents::state::State;
 use super::incidents::table::{Object, Table};
-use super::schedule::zone::Zone;
-use super::time::Timestamp;
-use crate::fields::present;
-use crate::kind::Kind;
 
 /// Limit for weekly windows, so that two occurrences never overlap.
 pub const WEEKLY_DURATION_MAX: Duration = Duration::from_secs(24 * 60 * 60);

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
 use super::id::{EscalationRuleId, ObjectId, PolicyId, ScheduleId, UserId};
 use super::incidents::state::State;
 use super::incidents::table::{Object, Table};
-use super::time::Timestamp;
-use crate::kind::Kind;
 
 /// An ordered list of levels.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
+use pd_base::time::Timestamp;
 use url::Url;
 
 use super::access::Access;
@@ -14,7 +15,6 @@ use super::incidents::oncall::{OnCallQuery, on_call_entries};
 use super::incidents::state::State;
 use super::schedule::Span;
 use super::service::RoutingKey;
-use super::time::Timestamp;
 use super::user::{ContactMethod, User};
 
 /// Kinds of data that not everybody can see.

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
 use super::id::UserId;
 use super::incident::Agent;
-use super::time::Timestamp;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Responder {

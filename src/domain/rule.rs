@@ -9,14 +9,14 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::fields::is_default;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
 use super::event::{EventAddress, Severity};
 use super::expression::{Condition, Template};
 use super::id::{PriorityId, ServiceId};
-use super::time::Timestamp;
-use crate::fields::is_default;
 
 /// Maximum length of a list.
 pub const RULES_MAX: usize = 200;

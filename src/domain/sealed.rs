@@ -1,6 +1,6 @@
 //! Text that only the holder of the installation's key file can read: contact data and secrets inside facts.
 //!
-//! Here it is opaque. `crate::keyring` seals and opens it.
+//! Here it is opaque. `pd_pipeline::keyring` seals and opens it.
 
 use std::fmt;
 use std::sync::Arc;

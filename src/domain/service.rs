@@ -5,6 +5,11 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::fields::{is_default, present};
+use pd_base::integration::IntegrationKind;
+use pd_base::integration::settings::Settings;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use strum::VariantArray;
 
@@ -15,12 +20,7 @@ use super::incidents::state::State;
 use super::incidents::table::{Object, Table};
 use super::sealed::{Sealed, SealedKey};
 use super::support_hours::{self, ScheduledAction, SupportHours, UrgencyChange};
-use super::time::Timestamp;
 use super::user::Urgency;
-use crate::fields::{is_default, present};
-use crate::integration::IntegrationKind;
-use crate::integration::settings::Settings;
-use crate::kind::Kind;
 
 /// Something that can fail, and that users are responsible for.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::id::{ScheduleId, UserId};
 use super::schedule::Span;
-use super::time::Timestamp;
 
 /// How long before a handoff a message may be sent.
 pub const ADVANCE_MAX: Duration = Duration::from_secs(48 * 3600);

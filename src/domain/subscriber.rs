@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::fields::is_default;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::id::TeamId;
@@ -11,8 +13,6 @@ use super::incident_event::EventType;
 use super::incidents::state::StoredObject;
 use super::incidents::table::AnyObject;
 use super::sealed::{Sealed, SealedKey};
-use super::time::Timestamp;
-use crate::fields::is_default;
 
 /// An endpoint is disabled after this many messages in a row were given up.
 const FAILURES_MAX: u32 = 3;

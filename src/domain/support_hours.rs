@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use jiff::civil::{Date, Time};
 use jiff::{Span, ToSpan as _};
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 use serde::{Deserialize, Serialize};
 
-use super::schedule::zone::Zone;
-use super::time::Timestamp;
 use super::user::Urgency;
 
 /// The same hours on some days of the week.

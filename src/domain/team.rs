@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::fields::present;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
 use super::id::{ObjectId, PolicyId, ScheduleId, TeamId, UserId};
 use super::incidents::state::State;
 use super::incidents::table::{Object, Table};
-use super::time::Timestamp;
-use crate::fields::present;
-use crate::kind::Kind;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Team {

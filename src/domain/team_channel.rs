@@ -3,6 +3,9 @@
 
 use std::sync::Arc;
 
+use pd_base::fields::is_default;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::channel::{Channel, ExtraField};
@@ -13,10 +16,7 @@ use super::incident_event::EventType;
 use super::incidents::state::{State, StoredObject};
 use super::incidents::table::{Object, ObjectRules, Table};
 use super::subscriber::{Endpoint, Subscriber};
-use super::time::Timestamp;
 use super::user::{ContactHealth, NOTICES_FORMAT};
-use crate::fields::is_default;
-use crate::kind::Kind;
 
 const COUNT_MAX: usize = 2_000;
 const NAME_MAX: usize = 100;

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::id::{ObjectId, TokenId, UserId};
 use super::incidents::state::State;
 use super::incidents::table::{Object, Table};
-use super::time::Timestamp;
 use super::user::Role;
-use crate::kind::Kind;
 
 /// An API token. The token itself, 20 base62 characters, is shown once and never stored.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -7,13 +7,14 @@ use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
 pub use super::channel::Channel;
+use pd_base::fields::is_default;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+
 use super::id::{ContactMethodId, NotificationRuleId, ObjectId, UserId};
 use super::incidents::state::State;
 use super::incidents::table::{Object, Table};
 use super::sealed::{Sealed, SealedKey};
-use super::time::Timestamp;
-use crate::fields::is_default;
-use crate::kind::Kind;
 
 /// A person who can be paged and respond.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

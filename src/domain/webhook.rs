@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::errors::{Errors, TEXT_MAX};
@@ -12,8 +14,6 @@ use super::incident_event::EventType;
 use super::incidents::state::{State, StoredObject};
 use super::incidents::table::{Object, ObjectRules, Table};
 use super::subscriber::{Endpoint, Subscriber};
-use super::time::Timestamp;
-use crate::kind::Kind;
 
 /// Maximum number for the same service, for the same team, and for the account, as in PagerDuty.
 const PER_SCOPE_MAX: usize = 10;

@@ -1,11 +1,11 @@
 //! Alertmanager's webhook, version 4: a group of alerts, each with its own status and fingerprint.
 
+use pd_pipeline::door::lenient;
 use serde_json::Value;
 
 use super::event::left_out;
 use super::json::{first_text, links, pick, text};
 use super::{NewEvent, Translation};
-use crate::door::lenient;
 
 pub(super) fn translate(body: &Value) -> Option<Translation> {
     group(body, "Alertmanager", |_, _| {})

@@ -1,11 +1,11 @@
 //! Datadog's webhook, whose body its user has to write.
 
+use pd_domain::event::Severity;
+use pd_pipeline::door::lenient;
 use serde_json::Value;
 
 use super::json::{first_text, links, pick, text};
 use super::{NewEvent, Translation};
-use crate::domain::event::Severity;
-use crate::door::lenient;
 
 /// What to paste into Datadog.
 pub(super) const PAYLOAD: &str = r#"{"alert_cycle_key": "$ALERT_CYCLE_KEY", "aggreg_key": "$AGGREG_KEY", "alert_transition": "$ALERT_TRANSITION",

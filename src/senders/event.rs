@@ -1,13 +1,12 @@
 //! An event that a translation creates, and its form as Events v2.
 
+use pd_base::encoding::truncate_middle;
+use pd_base::time::Timestamp;
+use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, Severity, ellipsis};
+use pd_pipeline::door::lenient;
+use pd_wire::event::{Enqueue, Image, Link, Payload, Text};
 use serde_json::value::to_raw_value;
 use serde_json::{Map, Value};
-
-use crate::domain::event::{EventAction, SUMMARY_CHARS_MAX, Severity, ellipsis};
-use crate::domain::time::Timestamp;
-use crate::door::lenient;
-use crate::encoding::truncate_middle;
-use crate::wire::event::{Enqueue, Image, Link, Payload, Text};
 
 /// Maximum size of the events of one request, which must fit into one entry.
 const REQUEST_BYTES_MAX: usize = 900 << 10;

@@ -1,14 +1,14 @@
 //! Any other webhook: its fields are found by templates, or else by their usual names.
 
+use pd_base::integration::settings;
+use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
+use pd_domain::expression::{Condition, Fields, InvalidExpression, Template};
+use pd_pipeline::door::lenient::{self, UsualFields};
 use serde_json::{Map, Value};
 
 use super::event::left_out;
 use super::json::{is_url, items, text};
 use super::{NewEvent, Translation};
-use crate::domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
-use crate::domain::expression::{Condition, Fields, InvalidExpression, Template};
-use crate::door::lenient::{self, UsualFields};
-use crate::integration::settings;
 
 const CLIENT: &str = "a webhook";
 /// Maximum number of items of a list that become alerts.

@@ -2,11 +2,11 @@
 //!
 //! The body decides, not the header that names the event: only the body is signed.
 
+use pd_domain::change_event::ChangeReport;
 use serde_json::{Value, json};
 
 use super::json::{first_text, links, pick, text};
 use super::{NewEvent, Translation, pagerduty};
-use crate::domain::change_event::ChangeReport;
 
 const CLIENT: &str = "GitHub";
 

@@ -1,8 +1,9 @@
 //! What to enter in each sender. What is indented can be pasted.
 
+use pd_base::integration::IntegrationKind;
+
 use super::signature::TIME_HEADER;
 use super::{datadog, zabbix};
-use crate::integration::IntegrationKind;
 
 /// `base` is the URL by which senders reach this installation; `address` is that of an integration for mail.
 pub fn instructions(kind: IntegrationKind, base: &str, key: &str, address: &str) -> String {

@@ -1,10 +1,9 @@
 //! Reads bodies whose fields may be missing, or of another type than their documents say.
 
+use pd_base::encoding;
+use pd_pipeline::door::lenient;
 use serde_json::{Map, Value, json};
 use url::form_urlencoded;
-
-use crate::door::lenient;
-use crate::encoding;
 
 /// Further fields of a form are left out.
 const FIELDS_MAX: usize = 1_000;

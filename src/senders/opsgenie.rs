@@ -1,11 +1,11 @@
 //! An alert of Opsgenie's API as an event.
 
+use pd_domain::event::{EventAction, Severity};
+use pd_pipeline::door::lenient;
 use serde_json::Value;
 
 use super::NewEvent;
 use super::json::{first_text, items, text};
-use crate::domain::event::{EventAction, Severity};
-use crate::door::lenient;
 
 /// P3 is the default, so it must page also where the urgency follows the severity.
 pub const PRIORITIES: [(&str, Severity); 5] = [

@@ -1,15 +1,15 @@
 //! PagerDuty's other formats: Events v1, the form of its plug-in for Nagios, and change events.
 
+use pd_base::details::one_line;
+use pd_base::encoding::truncate_middle;
+use pd_base::time::Timestamp;
+use pd_domain::change_event::ChangeReport;
+use pd_domain::event::{EventAction, NAME_CHARS_MAX, SUMMARY_CHARS_MAX, Severity, ellipsis};
+use pd_pipeline::door::lenient;
 use serde_json::{Value, json};
 
 use super::NewEvent;
 use super::json::{first_text, is_url, items, pick, text};
-use crate::domain::change_event::ChangeReport;
-use crate::domain::event::{EventAction, NAME_CHARS_MAX, SUMMARY_CHARS_MAX, Severity, ellipsis};
-use crate::domain::time::Timestamp;
-use crate::door::lenient;
-use crate::encoding::truncate_middle;
-use crate::wire::details::one_line;
 
 /// Of a change event, which the state keeps.
 const CHANGE_DETAILS_MAX: usize = 2_000;

@@ -1,11 +1,11 @@
 //! What would come of a body, for `pd integration test`.
 
+use pd_base::integration::IntegrationKind;
 use serde_json::{Value, json};
 
 use super::json::parse_any;
 use super::mail::{Collector, Mail};
 use super::{Translation, Translator, encode_all, opsgenie, pagerduty};
-use crate::integration::IntegrationKind;
 
 impl Translator {
     /// An object with `events` in the format of Events v2, `change`, and why it is `ignored`.

@@ -5,8 +5,7 @@ use std::time::Duration;
 use aws_lc_rs::hmac::{HMAC_SHA256, Key, verify};
 use data_encoding::HEXLOWER_PERMISSIVE;
 use http::HeaderMap;
-
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
 
 const HEADERS: [&str; 3] = ["x-grafana-alerting-signature", "sentry-hook-signature", "x-hub-signature-256"];
 /// Grafana signs the time, too, if its user names a header for it.

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::json::{form, parse_any};
 use super::*;
-use crate::domain::event::EventAction::{Acknowledge, Resolve, Trigger};
-use crate::wire::event::Enqueue;
+use pd_domain::event::EventAction::{Acknowledge, Resolve, Trigger};
+use pd_wire::event::Enqueue;
 
 /// The file; what makes it an all-clear; and its first event's key, severity, source, summary and number of links.
 const BODIES: [(&str, [&str; 2], &str); 13] = [
@@ -58,7 +58,7 @@ pub(crate) fn seeded() -> ProptestConfig {
 }
 
 pub(super) fn file(path: &str) -> Option<String> {
-    std::fs::read_to_string(format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))).ok()
+    std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).ok()
 }
 
 fn body(name: &str) -> String {

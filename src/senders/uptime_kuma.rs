@@ -1,11 +1,11 @@
 //! Uptime Kuma's webhook: a monitor with its latest check, or only a text.
 
+use pd_domain::event::Severity;
 use serde_json::Value;
 use url::Url;
 
 use super::json::{first_text, links, pick, text};
 use super::{NewEvent, Translation};
-use crate::domain::event::Severity;
 
 const CLIENT: &str = "Uptime Kuma";
 

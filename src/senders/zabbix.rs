@@ -1,10 +1,10 @@
 //! A webhook media type of Zabbix, whose script passes its parameters on.
 
+use pd_domain::event::{EventAction, Severity};
 use serde_json::Value;
 
 use super::json::{links, pick, text};
 use super::{NewEvent, Translation};
-use crate::domain::event::{EventAction, Severity};
 
 /// What to enter in Zabbix, besides the parameter `url`.
 pub(super) const PARAMETERS: &str = "\

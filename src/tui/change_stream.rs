@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::ids::SharedIds;
+use pd_client::stream::Stream;
+use pd_client::{Client, Error};
 use tokio::sync::{Notify, mpsc};
 
 use super::message::Message;
 use super::requests::BACKOFF;
-use crate::client::stream::Stream;
-use crate::client::{Client, Error};
-use crate::ids::SharedIds;
 
 /// Minimum pause, so that a starting server is not hit by reconnects.
 const PAUSE_MIN: Duration = Duration::from_millis(300);

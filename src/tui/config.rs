@@ -15,10 +15,11 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use pd_base::config::{Error, Reader, Section};
+use pd_base::encoding;
+
 use super::keys::{Action, Key, Keymap};
 use super::theme::ThemeName;
-use crate::config::{Error, Reader, Section};
-use crate::encoding;
 
 /// What the file configures; `None`: the caller decides.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
+use pd_base::clock::{Clock, SharedClock, within};
+use pd_base::encoding;
 use tokio::process::{Child, Command};
 
 use super::message::Message;
 use super::model::action_queue::Target;
-use crate::clock::{Clock, SharedClock, within};
-use crate::encoding;
 
 /// Maximum size of a note in bytes.
 const NOTE_MAX: u64 = 25_000;
@@ -121,8 +121,9 @@ fn variable(name: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use pd_base::clock::SystemClock;
+
     use super::*;
-    use crate::clock::SystemClock;
 
     #[tokio::test]
     async fn says_whether_a_browser_took_the_page() {

@@ -5,6 +5,7 @@ use std::ops::Range;
 use jiff::ToSpan as _;
 use jiff::civil::{DateTime, Time};
 use jiff::tz::TimeZone;
+use pd_base::time::Timestamp;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -12,7 +13,6 @@ use ratatui::style::Style;
 use super::model::oncall_data::{Shift, TimeRange, gaps};
 use super::model::read::Reference;
 use super::text::{cut, width};
-use crate::domain::time::Timestamp;
 
 /// Symbols of the bars.
 #[derive(Debug)]

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use crossterm::event::{KeyEvent, MouseEvent};
+use pd_base::time::Timestamp;
+use pd_wire::stream::Change;
 
 use super::model::StoryLine;
 use super::model::action_queue::{QueuedAction, Target};
@@ -10,8 +12,6 @@ use super::model::data::LogLine;
 use super::model::detail::Alert;
 use super::model::oncall_data::{OnCallResponse, TimeRange};
 use super::model::overlay::Assignee;
-use crate::domain::time::Timestamp;
-use crate::wire::stream::Change;
 
 /// Input for the model.
 #[derive(Clone, Debug)]

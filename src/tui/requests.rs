@@ -7,6 +7,9 @@ use std::time::Duration;
 pub(super) use oncall_data::load_oncall_data;
 
 use http::Method;
+use pd_base::backoff::Backoff;
+use pd_base::ids::SharedIds;
+use pd_client::{Client, Error, Request, pages};
 use serde_json::{Value, json};
 
 use super::message::{Message, Outcome};
@@ -16,9 +19,6 @@ use super::model::detail::{Alert, LINES};
 use super::model::overlay::Assignee;
 use super::model::read::{Reference, items, name, text};
 use super::text::count;
-use crate::backoff::Backoff;
-use crate::client::{Client, Error, Request, pages};
-use crate::ids::SharedIds;
 
 /// Maximum number of alerts loaded for an incident.
 const ALERTS: usize = 100;

@@ -7,6 +7,8 @@ use std::time::Duration;
 use base64::Engine as _;
 use crossterm::event::{Event, EventStream};
 use futures_util::StreamExt as _;
+use pd_base::ids::SharedIds;
+use pd_client::{Client, Timeouts};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::JoinSet;
@@ -16,8 +18,6 @@ use super::model::action_queue::Target;
 use super::model::{Model, Settings};
 use super::terminal::Terminal;
 use super::{change_stream, editor, requests, story, update, view};
-use crate::client::{Client, Timeouts};
-use crate::ids::SharedIds;
 
 /// Messages from the server that may be queued; then the server has to wait.
 const WAITING: usize = 1024;

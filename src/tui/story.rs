@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use pd_base::clock::SharedClock;
 use tokio::sync::mpsc;
 
 use super::message::Message;
 use super::model::StoryLine;
 use super::text::clean;
-use crate::clock::SharedClock;
 
 /// Interval between reads of the file.
 const LOOK: Duration = Duration::from_millis(300);

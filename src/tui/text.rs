@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use ratatui::style::Style;
 use ratatui::text::Span;
 use strum::VariantArray;
-
-use crate::domain::time::Timestamp;
 
 /// Whether a terminal may act on `c`, or show the text around it in another order. Not the joiners U+200D and U+200C:
 /// Persian, many languages of India and emoji need them.

@@ -10,10 +10,11 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 pub use self::plan::{Apply, Change, Field, Plan, ShiftChange, UnmanagedObject};
+use pd_base::fields::is_default;
+use pd_base::kind::Kind;
+
 use super::rest::forward::ForwardSettings;
 use super::webhook::WebhookInFile;
-use crate::fields::is_default;
-use crate::kind::Kind;
 
 /// Days of the week in files.
 pub const DAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
@@ -355,7 +356,7 @@ pub struct Integration {
     pub secret: Option<String>,
     /// Unchanged if omitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub settings: Option<crate::integration::settings::Settings>,
+    pub settings: Option<pd_base::integration::settings::Settings>,
 }
 
 /// Identified by its name.

@@ -1,266 +1,30 @@
-//! Holds the architecture: which module may import which, that the rules are pure, and how long a file may be.
+//! Holds what the manifests cannot: the borders inside crates, that the rules are pure, and how long a file may be.
 //!
-//! It reads text, so it cannot see through a re-export or a `super::` path: no module may re-export items of another.
+//! It reads text, so it cannot see through a re-export or a `super::` path.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-/// What each module may import besides its own items: a module, or a path in one.
-const ARROWS: &[(&str, &[&str])] = &[
-    ("kind", &[]),
-    ("fields", &[]),
-    ("mutants", &[]),
-    ("integration", &["fields", "kind"]),
-    ("domain", &["fields", "integration", "kind", "mutants"]),
-    ("senders", &["domain", "integration", "encoding", "wire", "door::lenient"]),
+/// Borders that the manifests cannot draw: the files below a path may name, after a prefix, only these paths.
+const BORDERS: &[(&str, &str, &[&str])] = &[
+    // The rest of `base` reads the clock, the disk or randomness.
+    ("src/domain/", "pd_base::", &["fields", "integration", "kind", "mutants", "time", "zone"]),
+    ("src/wire/", "pd_base::", &["fields", "integration", "kind", "time"]),
+    // The stages exchange nothing but journal entries, and their loop knows neither.
+    ("src/pipeline/stage/", "crate::", &["stage"]),
+    ("src/pipeline/incidents/", "crate::", &["incidents", "door", "keyring", "stage"]),
+    ("src/pipeline/notify/", "crate::", &["notify", "door", "keyring", "overload", "stage"]),
+    // A door accepts events whatever the stages do.
     (
-        "inbound",
-        &[
-            "domain",
-            "integration",
-            "clock",
-            "ids",
-            "keyring",
-            "mutex",
-            "door",
-            "ingest",
-            "senders",
-            "deliver::email::ReplyAddress",
-            "deliver::twilio::incoming",
-        ],
+        "src/pipeline/ingest/",
+        "crate::",
+        &["ingest", "door", "overload", "stage::Wakeup", "stage::WakeReason"],
     ),
-    ("clock", &["domain"]),
-    ("ids", &["domain"]),
-    ("backoff", &["ids"]),
-    ("config", &["address", "domain", "encoding"]),
-    ("limits", &["domain"]),
-    ("encoding", &[]),
-    ("address", &[]),
-    ("lockfile", &[]),
-    ("disk", &[]),
-    ("mutex", &[]),
-    ("latency_window", &[]),
-    ("sqlite", &["disk", "mutex"]),
-    ("keyring", &["domain", "ids", "disk"]),
-    ("wire", &["fields", "integration", "kind"]),
-    ("overload", &["domain", "latency_window"]),
-    (
-        "cassandra",
-        &[
-            "domain::time",
-            "mutants",
-            "clock",
-            "backoff",
-            "ids",
-            "config",
-            "encoding",
-            "mutex",
-            "latency_window",
-        ],
-    ),
-    ("journal", &["domain", "mutants", "clock", "ids", "disk", "lockfile", "cassandra", "mutex", "sqlite"]),
-    // On a cluster, the archive's index is a journal.
-    ("archive", &["domain", "clock", "disk", "lockfile", "cassandra", "journal", "mutex", "sqlite"]),
-    ("door", &["domain", "encoding", "wire::event", "journal", "archive"]),
-    ("stage", &["domain", "fields", "mutants", "clock", "backoff", "ids", "journal", "latency_window"]),
-    (
-        "incidents",
-        &["domain", "mutants", "clock", "ids", "encoding", "keyring", "journal", "archive", "door", "stage"],
-    ),
-    (
-        "notify",
-        &[
-            "address", "domain", "mutants", "clock", "backoff", "ids", "keyring", "overload", "journal",
-            "archive", "door", "stage",
-        ],
-    ),
-    (
-        "deliver",
-        &["address", "backoff", "domain", "clock", "config", "encoding", "wire", "notify::transport"],
-    ),
-    (
-        "ingest",
-        &[
-            "mutex",
-            "domain",
-            "mutants",
-            "clock",
-            "backoff",
-            "ids",
-            "encoding",
-            "limits",
-            "wire",
-            "overload",
-            "journal",
-            "door",
-            "stage::Wakeup",
-            "stage::WakeReason",
-        ],
-    ),
-    (
-        "forwarding",
-        &[
-            "domain",
-            "clock",
-            "backoff",
-            "ids",
-            "keyring",
-            "door",
-            "ingest",
-            "deliver::forward",
-            "notify::transport",
-        ],
-    ),
-    ("pacer", &["domain", "mutants", "clock", "ids", "journal", "overload"]),
-    ("self_monitor", &["domain", "clock", "backoff", "ids", "pacer"]),
-    ("drill", &["domain", "clock", "ids", "disk", "wire::rest::drill"]),
-    ("purge", &["domain", "mutants", "clock", "ids", "journal", "archive", "door", "stage", "pacer"]),
-    (
-        "offline",
-        &[
-            "domain",
-            "clock",
-            "backoff",
-            "ids",
-            "keyring",
-            "config",
-            "cassandra",
-            "journal",
-            "archive",
-            "door",
-            "stage",
-            "incidents",
-            "notify",
-            "daemon",
-            "disk",
-        ],
-    ),
-    (
-        "as_code",
-        &[
-            "integration",
-            "senders",
-            "kind",
-            "address",
-            "domain",
-            "ids",
-            "keyring",
-            "config",
-            "wire",
-            "deliver::ContactAddress",
-            "deliver::check_address",
-            "deliver::check_team_address",
-        ],
-    ),
-    (
-        "api",
-        &[
-            "integration",
-            "senders",
-            "inbound::mail",
-            "ingest::RejectReason",
-            "kind",
-            "address",
-            "domain",
-            "clock",
-            "backoff",
-            "ids",
-            "keyring",
-            "config",
-            "as_code",
-            "limits",
-            "wire",
-            "journal",
-            "archive",
-            "door",
-            "stage",
-            "deliver::ContactAddress",
-            "deliver::answers",
-            "deliver::check_address",
-            "deliver::check_team_address",
-        ],
-    ),
-    (
-        "daemon",
-        &[
-            "forwarding",
-            "inbound",
-            "kind",
-            "domain",
-            "clock",
-            "backoff",
-            "ids",
-            "keyring",
-            "disk",
-            "lockfile",
-            "config",
-            "encoding",
-            "limits",
-            "wire",
-            "overload",
-            "cassandra",
-            "journal",
-            "archive",
-            "door",
-            "stage",
-            "incidents",
-            "notify",
-            "deliver",
-            "ingest",
-            "pacer",
-            "purge",
-            "self_monitor",
-            "drill",
-            "api",
-            "client::Secret",
-            "client::contexts",
-        ],
-    ),
-    (
-        "client",
-        &[
-            "mutex",
-            "integration",
-            "kind",
-            "address",
-            "domain::channel",
-            "domain::time",
-            "domain::schedule::zone",
-            "clock",
-            "backoff",
-            "ids",
-            "config",
-            "encoding",
-            "wire",
-        ],
-    ),
-    (
-        "cli",
-        &[
-            "integration",
-            "senders",
-            "kind",
-            "address",
-            "domain::channel",
-            "domain::time",
-            // Client and server must treat local times alike.
-            "domain::schedule::zone",
-            "clock",
-            "backoff",
-            "ids",
-            "config",
-            "encoding",
-            "wire",
-            "cassandra::Replication",
-            "client",
-            "daemon",
-            "offline",
-            "tui",
-        ],
-    ),
-    ("tui", &["kind", "domain::time", "clock", "backoff", "ids", "config", "encoding", "wire", "client"]),
+    // No database by name, so that the simulation can run all of it.
+    ("src/pipeline/", "pd_store::", &["archive", "journal"]),
+    ("src/api/", "pd_store::", &["archive", "journal"]),
 ];
 
 /// What the rules must not use, and why.
@@ -296,9 +60,8 @@ struct Source {
 }
 
 #[test]
-fn arrows_point_one_way() {
-    none(cycles(ARROWS));
-    none(sources("src").iter().flat_map(|source| sideways(source, ARROWS)).collect());
+fn imports_keep_to_the_borders() {
+    none(sources("src").iter().flat_map(sideways).collect());
 }
 
 #[test]
@@ -327,53 +90,35 @@ fn files_are_short() {
 fn each_rule_catches_its_breach() {
     let found = |path: &str, text: &str| {
         let source = source(path, text);
-        [sideways(&source, ARROWS), impure(&source), headless(&source).into_iter().collect()]
-            .concat()
-            .join("\n")
+        [sideways(&source), impure(&source), headless(&source).into_iter().collect()].concat().join("\n")
     };
     let caught = |path: &str, text: &str, needle: &str| {
         let said = found(path, text);
         assert!(said.contains(needle), "{text:?} in {path}: {said:?}");
     };
     let fine = |path: &str, text: &str| assert_eq!(found(path, text), "", "{text:?} in {path}");
-    fine(
-        "src/stage/run.rs",
-        "//! Runs.\nuse crate::journal::{self, Entry};\nuse crate::{clock, ids::Ids};\n",
-    );
-    fine(
-        "src/notify/mod.rs",
-        "//! A stage; see `crate::deliver`.\n// as crate::deliver does\nuse crate::stage::Loop;\n",
-    );
-    fine("src/deliver/mail.rs", "//! Mail.\nuse crate::notify::transport::{Message, Outcome};\n");
-    fine("src/main.rs", "//! Runs.\nfn main() { pd::cli::run() }\n");
+    fine("src/pipeline/notify/mod.rs", "//! A stage; see `crate::purge`.\nuse crate::stage::{self, Loop};\n");
     caught(
-        "src/notify/mod.rs",
+        "src/pipeline/notify/mod.rs",
         "//! A stage.\nuse crate::incidents::State;\n",
-        "may not name `incidents::State`",
+        "`crate::incidents::State`",
     );
     caught(
-        "src/incidents/mod.rs",
+        "src/pipeline/incidents/mod.rs",
         "//! A stage.\nfn f() { crate::notify::plan() }\n",
-        "may not name `notify::plan`",
+        "`crate::notify::plan`",
     );
     caught(
-        "src/deliver/mail.rs",
-        "//! Mail.\nuse crate::notify::{transport, plan::Plan};\n",
-        "`notify::plan::Plan`",
-    );
-    caught(
-        "src/ingest/mod.rs",
+        "src/pipeline/ingest/mod.rs",
         "//! Doors.\nuse crate::stage::{Wakeup, Replica};\n",
-        "may not name `stage::Replica`",
+        "`crate::stage::Replica`",
     );
     caught(
         "src/domain/event.rs",
-        "//! Nouns.\nuse crate::{\n    keyring::Keyring,\n};\n",
-        "`keyring::Keyring`",
+        "//! Nouns.\nuse pd_base::{\n    clock::Clock,\n};\n",
+        "`pd_base::clock::Clock`",
     );
-    caught("src/attic/mod.rs", "//! New.\n", "`attic` has no row");
-    caught("src/client/mod.rs", "//! Outside.\nuse crate::*;\n", "may not name `*`");
-    caught("src/main.rs", "//! Runs.\nfn main() { pd::daemon::run() }\n", "may not name `daemon::run`");
+    caught("src/domain/event.rs", "//! Nouns.\nuse pd_base::*;\n", "`pd_base::*`");
     for (word, _) in IMPURE {
         caught("src/domain/x.rs", &format!("//! Rules.\nfn f() {{ let _ = {word}; }}\n"), word);
     }
@@ -383,9 +128,6 @@ fn each_rule_catches_its_breach() {
     }
     fine("src/domain/x.rs", "//! Rules; no tokio.\n/// Never async here.\nfn f() {}\n");
     caught("src/domain/x.rs", "\nfn f() {}\n", "first line");
-    assert_eq!(cycles(&[("a", &["b::c"]), ("b", &["c"]), ("c", &[])]), Vec::<String>::new());
-    assert!(cycles(&[("a", &["b::c"]), ("b", &["c"]), ("c", &["a"])])[0].contains("a"));
-    assert!(cycles(&[("a", &["b"])])[0].contains("`b` has no row"));
     let long = [source("src/a.rs", &"//\n".repeat(LINES_MAX + 1)), source("src/b.rs", "//!")];
     assert_eq!(lengths(&long, &[("src/a.rs", "a table")]), Vec::<String>::new());
     assert!(lengths(&long, &[])[0].contains("src/a.rs has 501 lines"));
@@ -421,26 +163,21 @@ fn sources(folder: &str) -> Vec<Source> {
     found
 }
 
-/// The imports in `source` that [`ARROWS`] does not allow.
-fn sideways(source: &Source, arrows: &[(&str, &[&str])]) -> Vec<String> {
-    let module = source.path.trim_start_matches("src/").split('/').next().unwrap().trim_end_matches(".rs");
-    // `main.rs` only calls the library; `lib.rs` names every module.
-    let (root, allowed): (&str, &[&str]) = match module {
-        "main" => ("pd::", &["cli"]),
-        "lib" => return Vec::new(),
-        _ => match arrows.iter().find(|(name, _)| *name == module) {
-            Some((_, allowed)) => ("crate::", allowed),
-            None => return vec![format!("{}: module `{module}` has no row in ARROWS", source.path)],
-        },
-    };
-    let permits = |path: &str| {
-        let begins =
-            |with: &str| path.strip_prefix(with).is_some_and(|r| r.is_empty() || r.starts_with("::"));
-        begins(module) || allowed.iter().any(|with| begins(with))
-    };
-    let paths = named(&code(&source.text), root);
-    let forbidden = paths.into_iter().filter(|path| !permits(path));
-    forbidden.map(|path| format!("{}: `{module}` may not name `{path}`", source.path)).collect()
+/// The imports in `source` that cross one of the [`BORDERS`].
+fn sideways(source: &Source) -> Vec<String> {
+    let code = code(&source.text);
+    let mut complaints = Vec::new();
+    for (_, prefix, allowed) in BORDERS.iter().filter(|(folder, ..)| source.path.starts_with(folder)) {
+        for path in named(&code, prefix) {
+            let begins = |with: &&str| {
+                path.strip_prefix(with).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
+            };
+            if !allowed.iter().any(begins) {
+                complaints.push(format!("{} may not name `{prefix}{path}`", source.path));
+            }
+        }
+    }
+    complaints
 }
 
 /// The text without whole-line comments and without `use` lines that are only for tests.
@@ -543,24 +280,4 @@ fn lengths(sources: &[Source], excepted: &[(&str, &str)]) -> Vec<String> {
     missing
         .chain(needless.map(|(path, _)| format!("{path} needs no exception any more: remove it")))
         .collect()
-}
-
-/// The modules of `arrows` that import each other in a cycle, and names without a row.
-fn cycles(arrows: &[(&str, &[&str])]) -> Vec<String> {
-    let module = |path: &str| path.split("::").next().unwrap().to_owned();
-    let mut open: BTreeMap<String, BTreeSet<String>> = arrows
-        .iter()
-        .map(|(name, allowed)| ((*name).to_owned(), allowed.iter().map(|path| module(path)).collect()))
-        .collect();
-    let names: BTreeSet<String> = open.values().flatten().cloned().collect();
-    let unknown: Vec<String> = names.iter().filter(|name| !open.contains_key(*name)).cloned().collect();
-    if !unknown.is_empty() {
-        return unknown.into_iter().map(|name| format!("`{name}` has no row in ARROWS")).collect();
-    }
-    // Remove modules that import nothing that remains; only cycles stay.
-    while let Some(free) = open.iter().find(|(_, below)| below.iter().all(|name| !open.contains_key(name))) {
-        let free = free.0.clone();
-        open.remove(&free);
-    }
-    open.into_keys().map(|name| format!("`{name}` is in a circle of arrows, or above one")).collect()
 }

@@ -4,9 +4,9 @@
 use std::fs;
 use std::path::Path;
 
-use pd::daemon::config::Config;
+use pd_server::config::Config;
 
-use crate::rig::Rig;
+use pd_kit::rig::Rig;
 
 /// Replaced by the test server's address.
 const ADDRESS: &str = "127.0.0.1:7433";
@@ -162,9 +162,9 @@ fn the_page_on_the_terminal_is_true() {
         let rig = Rig::prepare("");
         let path = rig.home().join("client.toml");
         fs::write(&path, block).unwrap();
-        let contexts = pd::client::contexts::Contexts::load(&path).unwrap();
+        let contexts = pd_client::contexts::Contexts::load(&path).unwrap();
         assert!(contexts.get("prod").unwrap().read_only);
-        assert!(pd::tui::config::File::load(&path).unwrap().theme.is_some());
+        assert!(pd_tui::config::File::load(&path).unwrap().theme.is_some());
     }
     let rig = Rig::prepare("");
     for block in page_blocks("docs/terminal.md", "sh") {

@@ -13,9 +13,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::rig::http::Connection;
-use crate::rig::power::compile;
-use crate::rig::{Context, Rig};
+use pd_kit::rig::http::Connection;
+use pd_kit::rig::power::compile;
+use pd_kit::rig::{Context, Rig};
 
 /// Intended differences from the release: the route with `*` for ids, the path in the response with `*` for list items,
 /// and the reason.

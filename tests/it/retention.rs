@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::rig::http::Connection;
-use crate::rig::rng::{Rng, seed};
-use crate::rig::{Rig, event};
+use pd_kit::rig::http::Connection;
+use pd_kit::rig::rng::{Rng, seed};
+use pd_kit::rig::{Rig, event};
 
 /// The shortest allowed times, so that a test need not wait long.
 const SHORT_RETENTION: &str = "[retention]\nincidents = \"1s\"\njournal = \"1s\"\n";
@@ -64,52 +64,50 @@ fn details(chance: &mut Rng, name: &str) -> Value {
     details
 }
 
-impl Rig {
-    fn show(&self, name: &str) -> Value {
-        serde_json::from_str(&self.ok(&["show", name, "-o", "json"])).unwrap()
-    }
+fn show(rig: &Rig, name: &str) -> Value {
+    serde_json::from_str(&rig.ok(&["show", name, "-o", "json"])).unwrap()
+}
 
-    /// Details of the first and the latest event, as `pd show` prints them.
-    fn first_and_latest_details(&self, name: &str) -> (Value, Value) {
-        let shown = self.show(name);
-        let of = |which: &str| {
-            let events = shown["events"].as_array().unwrap_or_else(|| panic!("no events: {shown}"));
-            let found = events.iter().find(|event| event["which"] == which).unwrap();
-            found["event"]["payload"]["custom_details"].clone()
-        };
-        (of("first"), of("latest"))
-    }
+/// Details of the first and the latest event, as `pd show` prints them.
+fn first_and_latest_details(rig: &Rig, name: &str) -> (Value, Value) {
+    let shown = show(rig, name);
+    let of = |which: &str| {
+        let events = shown["events"].as_array().unwrap_or_else(|| panic!("no events: {shown}"));
+        let found = events.iter().find(|event| event["which"] == which).unwrap();
+        found["event"]["payload"]["custom_details"].clone()
+    };
+    (of("first"), of("latest"))
+}
 
-    /// The output of `pd journal` by line.
-    fn journals(&self) -> Vec<Value> {
-        let data = self.data().to_str().unwrap();
-        let lines = self.ok(&["journal", "--data", data, "-o", "jsonl"]);
-        lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
-    }
+/// The output of `pd journal` by line.
+fn journals(rig: &Rig) -> Vec<Value> {
+    let data = rig.data().to_str().unwrap();
+    let lines = rig.ok(&["journal", "--data", data, "-o", "jsonl"]);
+    lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
 
-    fn journal(&self, name: impl Fn(&str) -> bool) -> Value {
-        let mut lines = self.journals().into_iter();
-        lines.find(|line| name(line["log"].as_str().unwrap())).unwrap_or_default()
-    }
+fn journal(rig: &Rig, name: impl Fn(&str) -> bool) -> Value {
+    let mut lines = journals(rig).into_iter();
+    lines.find(|line| name(line["log"].as_str().unwrap())).unwrap_or_default()
+}
 
-    fn count(&self, status: &str) -> u64 {
-        let metrics = String::from_utf8(self.get("/metrics").body).unwrap();
-        let name = format!("pd_incidents{{status=\"{status}\"}} ");
-        let line = metrics.lines().find_map(|line| line.strip_prefix(&name)).unwrap();
-        line.parse().unwrap()
-    }
+fn count(rig: &Rig, status: &str) -> u64 {
+    let metrics = String::from_utf8(rig.get("/metrics").body).unwrap();
+    let name = format!("pd_incidents{{status=\"{status}\"}} ");
+    let line = metrics.lines().find_map(|line| line.strip_prefix(&name)).unwrap();
+    line.parse().unwrap()
+}
 
-    fn incident(&self, key: &str) -> Value {
-        let path = format!(
-            "/incidents?incident_key={key}&date_range=all&statuses[]=triggered\
-                            &statuses[]=acknowledged&statuses[]=resolved"
-        );
-        self.list(&path, "incidents").remove(0)
-    }
+fn incident(rig: &Rig, key: &str) -> Value {
+    let path = format!(
+        "/incidents?incident_key={key}&date_range=all&statuses[]=triggered\
+                        &statuses[]=acknowledged&statuses[]=resolved"
+    );
+    rig.list(&path, "incidents").remove(0)
+}
 
-    fn all_incidents(&self) -> Vec<Value> {
-        serde_json::from_str(&self.ok(&["list", "--all", "-n", "10000", "-o", "json"])).unwrap()
-    }
+fn all_incidents(rig: &Rig) -> Vec<Value> {
+    serde_json::from_str(&rig.ok(&["list", "--all", "-n", "10000", "-o", "json"])).unwrap()
 }
 
 fn ids(entries: &[Value]) -> BTreeSet<String> {
@@ -134,66 +132,64 @@ fn what_was_said_outlives_truncation_the_archive_and_restarts() {
 
     // Truncated, and still complete.
     rig.wait_until("the door is truncated", TIMEOUT, || {
-        rig.journal(|log| log.ends_with("/events"))["first"].as_u64() >= Some(2 * SEGMENT)
+        journal(&rig, |log| log.ends_with("/events"))["first"].as_u64() >= Some(2 * SEGMENT)
     });
-    assert_eq!(rig.first_and_latest_details("gone"), (first.clone(), latest.clone()));
-    assert_eq!(rig.first_and_latest_details("half"), (other.clone(), latest.clone()));
+    assert_eq!(first_and_latest_details(&rig, "gone"), (first.clone(), latest.clone()));
+    assert_eq!(first_and_latest_details(&rig, "half"), (other.clone(), latest.clone()));
     let text = rig.ok(&["show", "gone"]);
     for details in [&first, &latest] {
         assert!(text.contains(details["dump"].as_str().unwrap()), "incomplete details in the text");
     }
     rig.restart();
-    assert_eq!(rig.first_and_latest_details("gone"), (first.clone(), latest.clone()));
-    assert_eq!(rig.first_and_latest_details("half"), (other.clone(), latest.clone()));
+    assert_eq!(first_and_latest_details(&rig, "gone"), (first.clone(), latest.clone()));
+    assert_eq!(first_and_latest_details(&rig, "half"), (other.clone(), latest.clone()));
 
     // Resolved, archived, and still complete.
     rig.ok(&["note", "gone", "bitte warten – 待って"]);
-    let incident = rig.incident("gone");
+    let incident = incident(&rig, "gone");
     let path = format!("/incidents/{}", incident["id"].as_str().unwrap());
     let before = rig.list(&format!("{path}/log_entries"), "log_entries");
     rig.ok(&["resolve", "gone"]);
     rig.wait_until("it is resolved", TIMEOUT, || {
         rig.rest("GET", &path, None)["incident"]["status"] == "resolved"
     });
-    rig.wait_until("it is archived", TIMEOUT, || rig.count("resolved") == 0);
-    let archived = rig.check_archived(&path, &before, (&first, &latest));
+    rig.wait_until("it is archived", TIMEOUT, || count(&rig, "resolved") == 0);
+    let archived = check_archived(&rig, &path, &before, (&first, &latest));
     rig.restart();
-    assert_eq!(rig.count("resolved"), 0);
+    assert_eq!(count(&rig, "resolved"), 0);
     assert!(
-        rig.check_archived(&path, &before, (&first, &latest)) == archived,
+        check_archived(&rig, &path, &before, (&first, &latest)) == archived,
         "changed by the restart: {archived}"
     );
     assert_eq!(rig.term(), Some(0));
 }
 
-impl Rig {
-    /// Checks that the incident `gone` can be read as before. Returns the output of `pd show`.
-    fn check_archived(&self, path: &str, before: &[Value], (first, latest): (&Value, &Value)) -> String {
-        assert_eq!(self.first_and_latest_details("gone"), (first.clone(), latest.clone()));
-        let shown = self.show("gone");
-        assert_eq!(shown["status"], "resolved");
-        assert_eq!(shown["alerts"].as_array().unwrap().len(), 1);
-        assert_eq!(shown["alerts"][0]["events"], 3);
-        assert_eq!(self.show(&shown["incident_number"].to_string()), shown);
-        let incident = self.rest("GET", path, None)["incident"].clone();
-        assert_eq!(incident["id"], shown["id"]);
-        assert_eq!(incident["status"], "resolved");
+/// Checks that the incident `gone` can be read as before. Returns the output of `pd show`.
+fn check_archived(rig: &Rig, path: &str, before: &[Value], (first, latest): (&Value, &Value)) -> String {
+    assert_eq!(first_and_latest_details(rig, "gone"), (first.clone(), latest.clone()));
+    let shown = show(rig, "gone");
+    assert_eq!(shown["status"], "resolved");
+    assert_eq!(shown["alerts"].as_array().unwrap().len(), 1);
+    assert_eq!(shown["alerts"][0]["events"], 3);
+    assert_eq!(show(rig, &shown["incident_number"].to_string()), shown);
+    let incident = rig.rest("GET", path, None)["incident"].clone();
+    assert_eq!(incident["id"], shown["id"]);
+    assert_eq!(incident["status"], "resolved");
 
-        let entries = self.list(&format!("{path}/log_entries"), "log_entries");
-        assert!(ids(&entries).is_superset(&ids(before)), "{before:#?}\n{entries:#?}");
-        assert!(entries.len() > before.len(), "no entries after the resolution: {entries:#?}");
-        let log = self.ok(&["log", "gone"]);
-        assert!(log.contains("bitte warten – 待って") && log.to_lowercase().contains("resolved"), "{log}");
-        let keys = |incidents: &[Value]| -> BTreeSet<String> {
-            incidents.iter().map(|it| it["incident_key"].as_str().unwrap().to_owned()).collect()
-        };
-        let all = keys(&self.all_incidents());
-        assert_eq!(all.len(), KEYS + 2);
-        assert!(all.contains("gone"));
-        assert!(!self.ok(&["list", "-n", "10000", "-q"]).contains(shown["id"].as_str().unwrap()));
-        // After a restart, port and links are different.
-        shown.to_string().replace(&self.context().address, "ADDRESS")
-    }
+    let entries = rig.list(&format!("{path}/log_entries"), "log_entries");
+    assert!(ids(&entries).is_superset(&ids(before)), "{before:#?}\n{entries:#?}");
+    assert!(entries.len() > before.len(), "no entries after the resolution: {entries:#?}");
+    let log = rig.ok(&["log", "gone"]);
+    assert!(log.contains("bitte warten – 待って") && log.to_lowercase().contains("resolved"), "{log}");
+    let keys = |incidents: &[Value]| -> BTreeSet<String> {
+        incidents.iter().map(|it| it["incident_key"].as_str().unwrap().to_owned()).collect()
+    };
+    let all = keys(&all_incidents(rig));
+    assert_eq!(all.len(), KEYS + 2);
+    assert!(all.contains("gone"));
+    assert!(!rig.ok(&["list", "-n", "10000", "-q"]).contains(shown["id"].as_str().unwrap()));
+    // After a restart, port and links are different.
+    shown.to_string().replace(&rig.context().address, "ADDRESS")
 }
 
 #[test]
@@ -209,28 +205,28 @@ fn a_restart_goes_on_from_a_snapshot() {
         ticks += 1;
         sender.trigger(&format!("tick-{ticks}"), None);
         std::thread::sleep(Duration::from_millis(200));
-        rig.journal(|log| log == "incidents")["first"].as_u64() >= Some(SEGMENT)
+        journal(&rig, |log| log == "incidents")["first"].as_u64() >= Some(SEGMENT)
     });
     rig.wait_until("every event is an incident", TIMEOUT, || {
-        rig.count("triggered") == (FILLER + ticks) as u64
+        count(&rig, "triggered") == (FILLER + ticks) as u64
     });
     rig.ok(&["ack", "filler-1"]);
-    let before = rig.all_incidents();
+    let before = all_incidents(&rig);
     rig.restart();
-    let journal = rig.journal(|log| log == "incidents");
+    let journal = journal(&rig, |log| log == "incidents");
     assert!(journal["first"].as_u64() >= Some(SEGMENT), "{journal}");
     assert_eq!(journal["snapshots"].as_array().unwrap().len(), 2, "{journal}");
     let steady = |incidents: &[Value]| -> Vec<Value> {
         let of = |it: &Value| json!([it["id"], it["incident_number"], it["incident_key"], it["created_at"]]);
         incidents.iter().map(of).collect()
     };
-    assert_eq!(steady(&rig.all_incidents()), steady(&before));
-    assert_eq!(rig.incident("filler-1")["status"], "acknowledged");
+    assert_eq!(steady(&all_incidents(&rig)), steady(&before));
+    assert_eq!(incident(&rig, "filler-1")["status"], "acknowledged");
     // The dedup keys of old incidents are still known, and numbering continues.
     let mut sender = Sender::new(&rig);
     sender.trigger("filler-0", None);
     sender.trigger("new", None);
-    rig.wait_until("the new one is there", TIMEOUT, || rig.all_incidents().len() == before.len() + 1);
-    assert_eq!(rig.incident("new")["incident_number"], before.len() + 1);
-    assert_eq!(rig.count("triggered") + rig.count("acknowledged"), before.len() as u64 + 1);
+    rig.wait_until("the new one is there", TIMEOUT, || all_incidents(&rig).len() == before.len() + 1);
+    assert_eq!(incident(&rig, "new")["incident_number"], before.len() + 1);
+    assert_eq!(count(&rig, "triggered") + count(&rig, "acknowledged"), before.len() as u64 + 1);
 }

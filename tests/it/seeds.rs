@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
-use pd::ids::{Ids as _, SystemIds};
-use pd::mutants::{self, Mutant};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::ids::{Ids as _, SystemIds};
+use pd_base::mutants::{self, Mutant};
 
-use crate::simulation::{Mode, examine, run};
+use pd_kit::simulation::{Mode, examine, run};
 
 /// How long fresh seeds are tried.
 const FRESH_FOR: Duration = Duration::from_secs(10);

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use crate::api::deps::Deps;
-use crate::deliver::check_address;
-use crate::domain::channel::Channel;
-use crate::domain::id::{ContactMethodId, IncidentNumber, UserId};
-use crate::domain::incident::{LogEntryKind, NotifyOutcome};
-use crate::domain::incidents::state::State;
-use crate::domain::time::Timestamp;
-use crate::domain::user::User;
-use crate::keyring::answers::ANSWER_LIFETIME;
+use pd_base::time::Timestamp;
+use pd_channels::check_address;
+use pd_domain::channel::Channel;
+use pd_domain::id::{ContactMethodId, IncidentNumber, UserId};
+use pd_domain::incident::{LogEntryKind, NotifyOutcome};
+use pd_domain::incidents::state::State;
+use pd_domain::user::User;
+use pd_pipeline::keyring::answers::ANSWER_LIFETIME;
+
+use crate::deps::Deps;
 
 /// A user who got a message.
 #[derive(Clone, Debug)]

@@ -9,24 +9,23 @@ use axum::response::{IntoResponse as _, Response};
 use futures_util::future::{join, join_all};
 use http::{StatusCode, header};
 use http_body_util::{BodyExt as _, Limited};
+use pd_base::clock::within;
+use pd_channels::answers::{Callback, CallbackError, Polled, Received};
+use pd_domain::answer::Choice;
+use pd_domain::channel::Channel;
+use pd_domain::command::{Actor, Operation};
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::{LogEntryKind, NotifyOutcome};
+use pd_domain::incidents::state::State;
 
 use super::answerer::{Answerer, SenderError, TokenError};
 use super::choose::ChoiceError;
-use super::ringing;
-use super::standing;
-use crate::api::context::Api;
-use crate::api::deps::Deps;
-use crate::api::error::Error;
-use crate::api::links::Links;
-use crate::api::sha256_hex;
-use crate::clock::within;
-use crate::deliver::answers::{Callback, CallbackError, Polled, Received};
-use crate::domain::answer::Choice;
-use crate::domain::channel::Channel;
-use crate::domain::command::{Actor, Operation};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{LogEntryKind, NotifyOutcome};
-use crate::domain::incidents::state::State;
+use super::{ringing, standing};
+use crate::deps::Deps;
+use crate::rest::context::Api;
+use crate::rest::error::Error;
+use crate::rest::links::Links;
+use crate::sha256_hex;
 
 const BODY_BYTES_MAX: usize = 64 * 1024;
 /// How long an answer or a report waits for the message's own outcome, which may be recorded after it.
@@ -41,7 +40,7 @@ const HELP: &str =
 const NOT_STORED: &str = "Nothing was done: the answer could not be stored. Please answer again.";
 
 /// `GET` and `POST /answers/{provider}`
-pub(in crate::api) async fn receive(
+pub(crate) async fn receive(
     Extract(api): Extract<Arc<Api>>,
     Path(name): Path<String>,
     request: Request,

@@ -5,14 +5,15 @@
 
 use std::sync::Arc;
 
+use pd_domain::answer::{ANSWERS_FORMAT, Choice};
+use pd_domain::command::{Actor, CommandResult, IncidentChange, Operation, StatusChange};
+use pd_domain::format::MOVING_IN;
+use pd_domain::incident::{Incident, Status};
+use pd_domain::incidents::state::State;
+
 use super::answerer::Answerer;
-use crate::api::deps::{Deps, SubmitError};
-use crate::api::sha256_hex;
-use crate::domain::answer::{ANSWERS_FORMAT, Choice};
-use crate::domain::command::{Actor, CommandResult, IncidentChange, Operation, StatusChange};
-use crate::domain::format::MOVING_IN;
-use crate::domain::incident::{Incident, Status};
-use crate::domain::incidents::state::State;
+use crate::deps::{Deps, SubmitError};
+use crate::sha256_hex;
 
 /// Why an answer had no effect.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use http::StatusCode;
+use pd_domain::answer::Choice;
+use pd_domain::id::IncidentNumber;
+use pd_pipeline::ingest::RejectReason;
+use pd_senders::inbound::mail::Replies;
 
 use super::answerer::Answerer;
 use super::callbacks::refusal;
 use super::choose::ChoiceError;
-use crate::api::deps::Deps;
-use crate::domain::answer::Choice;
-use crate::domain::id::IncidentNumber;
-use crate::inbound::mail::Replies;
-use crate::ingest::RejectReason;
+use crate::deps::Deps;
 
 #[async_trait]
 impl Replies for Deps {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use axum::extract::{ConnectInfo, Form, FromRequest as _, Path, Request, State as Extract};
 use axum::response::{Html, IntoResponse as _, Response};
 use http::{HeaderMap, HeaderName, StatusCode, header};
+use pd_domain::answer::{Choice, SNOOZE_DEFAULT};
 use serde::Deserialize;
 
 use super::answerer::{Answerer, TokenError};
@@ -18,15 +19,14 @@ use super::callbacks::refusal;
 use super::choose::ChoiceError;
 use super::page_content::{self, Notice};
 use super::standing::Reader;
-use crate::api::context::Api;
-use crate::api::deps::SubmitError;
-use crate::api::links::Links;
-use crate::domain::answer::{Choice, SNOOZE_DEFAULT};
+use crate::deps::SubmitError;
+use crate::rest::context::Api;
+use crate::rest::links::Links;
 
 /// So long after a message, scanners are at work.
 const SCAN_TIME: Duration = Duration::from_secs(5 * 60);
 /// Invalid links that a group of clients may open in a minute; valid ones are not limited.
-pub(in crate::api) const INVALID_PER_MINUTE: u32 = 30;
+pub(crate) const INVALID_PER_MINUTE: u32 = 30;
 /// Number of these groups, so that their list stays short.
 const CLIENT_GROUPS: u64 = 4093;
 
@@ -47,7 +47,7 @@ const HEADERS: [(HeaderName, &str); 5] = [
 ];
 
 /// `GET /a/{token}`
-pub(in crate::api) async fn show(
+pub(crate) async fn show(
     Extract(api): Extract<Arc<Api>>,
     Path(token): Path<String>,
     request: Request,
@@ -60,7 +60,7 @@ pub(in crate::api) async fn show(
 
 /// A pressed button.
 #[derive(Clone, Deserialize)]
-pub(in crate::api) struct Pressed {
+pub(crate) struct Pressed {
     choice: String,
     minutes: Option<u64>,
     text: Option<String>,
@@ -104,7 +104,7 @@ impl Pressed {
 }
 
 /// `POST /a/{token}`
-pub(in crate::api) async fn act(
+pub(crate) async fn act(
     Extract(api): Extract<Arc<Api>>,
     Path(token): Path<String>,
     request: Request,
@@ -230,7 +230,7 @@ mod tests {
 
     #[test]
     fn every_button_is_understood() {
-        let page = include_str!("../../../templates/answer.html");
+        let page = include_str!("../templates/answer.html");
         let buttons =
             page.split("name=\"choice\" value=\"").skip(1).filter_map(|rest| rest.split('"').next());
         let buttons: Vec<_> = buttons.collect();

@@ -4,23 +4,23 @@ use std::sync::Arc;
 
 use askama::Template;
 use bytes::Bytes;
+use pd_base::details::{Details, Part};
+use pd_domain::format::MOVING_IN;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::{Incident, LogEntry, Status};
+use pd_domain::incidents::state::State;
+use pd_domain::responder::{Reply, Responder};
+use pd_domain::user::Urgency;
+use pd_pipeline::keyring::answers::AnswerGrant;
 
 use super::answerer::Answerer;
 use super::standing::{self, Reader};
-use crate::api::context::Api;
-use crate::api::incident_page::latest_details;
-use crate::api::incidents::LoadedIncident;
-use crate::api::redaction;
-use crate::api::timeline_text::{after_colon, agent_name};
-use crate::api::view::View;
-use crate::domain::format::MOVING_IN;
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{Incident, LogEntry, Status};
-use crate::domain::incidents::state::State;
-use crate::domain::responder::{Reply, Responder};
-use crate::domain::user::Urgency;
-use crate::keyring::answers::AnswerGrant;
-use crate::wire::details::{Details, Part};
+use crate::incidents::LoadedIncident;
+use crate::incidents::incident_page::latest_details;
+use crate::incidents::timeline_text::{after_colon, agent_name};
+use crate::rest::context::Api;
+use crate::rest::redaction;
+use crate::view::View;
 
 /// Alerts with details, and the size of each: a telephone has little room, and the full page shows the rest.
 const EVENTS_MAX: usize = 5;

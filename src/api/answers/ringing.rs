@@ -8,17 +8,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::api::deps::Deps;
-use crate::backoff::Backoff;
-use crate::clock::within;
-use crate::deliver::answers::{RingingMessage, Rings, Silence};
-use crate::domain::channel::Channel;
-use crate::domain::id::{ContactMethodId, IncidentNumber, LongId, UserId};
-use crate::domain::incident::{Agent, Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
-use crate::domain::incidents::state::State;
-use crate::domain::notify::limits::CLOCK_SKEW_MAX;
-use crate::domain::time::Timestamp;
-use crate::keyring::answers::AnswerGrant;
+use pd_base::backoff::Backoff;
+use pd_base::clock::within;
+use pd_base::time::Timestamp;
+use pd_channels::answers::{RingingMessage, Rings, Silence};
+use pd_domain::channel::Channel;
+use pd_domain::id::{ContactMethodId, IncidentNumber, LongId, UserId};
+use pd_domain::incident::{Agent, Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
+use pd_domain::incidents::state::State;
+use pd_domain::notify::limits::CLOCK_SKEW_MAX;
+use pd_pipeline::keyring::answers::AnswerGrant;
+
+use crate::deps::Deps;
 
 /// Changes of the state within this time are looked at together.
 const ROUND_MIN: Duration = Duration::from_millis(500);
@@ -145,8 +146,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::domain::id::IdKey;
-    use crate::domain::incidents::state::Account;
+    use pd_domain::id::IdKey;
+    use pd_domain::incidents::state::Account;
 
     const START: i64 = 1_767_225_600_000;
     const USER: &str = "PANN001";

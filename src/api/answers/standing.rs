@@ -4,23 +4,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http::{HeaderMap, Uri};
+use pd_base::clock::within;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use pd_domain::event::ellipsis;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::{Agent, ClosedIncident, Incident, ResolveReason, Status};
+use pd_domain::incidents::state::State;
+use pd_domain::privacy::Viewer;
+use pd_domain::user::User;
 
 use super::answerer::Answerer;
-use crate::api::deps::Deps;
-use crate::api::incidents::LoadedIncident;
-use crate::api::links::Links;
-use crate::api::query::Query;
-use crate::api::timeline_text::agent_name;
-use crate::api::view::View;
-use crate::clock::within;
-use crate::domain::event::ellipsis;
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{Agent, ClosedIncident, Incident, ResolveReason, Status};
-use crate::domain::incidents::state::State;
-use crate::domain::privacy::Viewer;
-use crate::domain::schedule::zone::Zone;
-use crate::domain::time::Timestamp;
-use crate::domain::user::User;
+use crate::deps::Deps;
+use crate::incidents::LoadedIncident;
+use crate::incidents::timeline_text::agent_name;
+use crate::rest::links::Links;
+use crate::rest::query::Query;
+use crate::view::View;
 
 /// Further incidents are only counted in a reply.
 const LINES_MAX: usize = 5;

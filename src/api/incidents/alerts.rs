@@ -1,18 +1,18 @@
 //! `/incidents/{id}/alerts`
 
 use axum::extract::Path;
+use pd_domain::command::Operation;
+use pd_domain::id::LongId;
+use pd_domain::incident::{Alert, Incident};
+use pd_wire::rest::alert::{Alert as WireAlert, AlertStatus, AlertUpdate};
+use pd_wire::rest::envelope::{Many, One};
 
 use super::{LoadedIncident, PAGE_OF_CHANGED, check_count};
-use crate::api::body::Body;
-use crate::api::context::RequestContext;
-use crate::api::error::{Error, Reply};
-use crate::api::reply;
-use crate::api::view::alert_status;
-use crate::domain::command::Operation;
-use crate::domain::id::LongId;
-use crate::domain::incident::{Alert, Incident};
-use crate::wire::rest::alert::{Alert as WireAlert, AlertStatus, AlertUpdate};
-use crate::wire::rest::envelope::{Many, One};
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
+use crate::view::alert_status;
 
 pub(super) async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
     let found = cx.find(&id).await?;

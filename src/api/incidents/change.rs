@@ -1,19 +1,19 @@
 //! `PUT /incidents` and `PUT /incidents/{id}`: acknowledge, resolve, reassign, escalate, rename.
 
 use axum::extract::Path;
+use pd_domain::command::{IncidentChange, Operation, StatusChange};
+use pd_domain::id::{IncidentNumber, UserId};
+use pd_domain::incident::Incident;
+use pd_wire::rest::envelope::{Many, One};
+use pd_wire::rest::incident::{IncidentStatus, IncidentUpdate, NewAssignment};
 
 use super::create::priority_of;
 use super::{PAGE_OF_CHANGED, check_incidents};
-use crate::api::body::Body;
-use crate::api::context::RequestContext;
-use crate::api::error::{Error, Reply};
-use crate::api::fields::{id_of, ids_of, urgency_of};
-use crate::api::reply;
-use crate::domain::command::{IncidentChange, Operation, StatusChange};
-use crate::domain::id::{IncidentNumber, UserId};
-use crate::domain::incident::Incident;
-use crate::wire::rest::envelope::{Many, One};
-use crate::wire::rest::incident::{IncidentStatus, IncidentUpdate, NewAssignment};
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::{id_of, ids_of, urgency_of};
+use crate::rest::reply;
 
 pub(super) async fn one(
     mut cx: RequestContext,

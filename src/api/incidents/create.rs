@@ -1,16 +1,17 @@
 //! `POST /incidents`: opens an incident by hand.
 
-use crate::api::body::Body;
-use crate::api::context::RequestContext;
-use crate::api::error::{Error, Reply};
-use crate::api::fields::{id_of, ids_of, urgency_of};
-use crate::api::reply;
-use crate::domain::command::{CommandOutput, NewIncident, Operation};
-use crate::domain::event::DedupKey;
-use crate::domain::id::PriorityId;
-use crate::wire::rest::envelope::One;
-use crate::wire::rest::incident::IncidentCreate;
-use crate::wire::rest::reference::ReferenceInput;
+use pd_domain::command::{CommandOutput, NewIncident, Operation};
+use pd_domain::event::DedupKey;
+use pd_domain::id::PriorityId;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::incident::IncidentCreate;
+use pd_wire::rest::reference::ReferenceInput;
+
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::{id_of, ids_of, urgency_of};
+use crate::rest::reply;
 
 pub(super) async fn create(mut cx: RequestContext, Body(One(new)): Body<One<IncidentCreate>>) -> Reply {
     let ask = Operation::CreateIncident(Box::new(new_incident(&cx, new)?));

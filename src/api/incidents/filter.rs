@@ -1,16 +1,17 @@
 //! Parses the filter and the order of incident lists.
 
-use crate::api::error::Error;
-use crate::api::fields::variant_of;
-use crate::api::query::Query;
-use crate::api::teams::TeamFilter;
-use crate::archive::{self, Row, Sort, SortBy};
-use crate::domain::event::DedupKey;
-use crate::domain::id::{ServiceId, UserId};
-use crate::domain::incident::{Incident, Status};
-use crate::domain::incidents::state::State;
-use crate::domain::time::Timestamp;
-use crate::domain::user::Urgency;
+use pd_base::time::Timestamp;
+use pd_domain::event::DedupKey;
+use pd_domain::id::{ServiceId, UserId};
+use pd_domain::incident::{Incident, Status};
+use pd_domain::incidents::state::State;
+use pd_domain::user::Urgency;
+use pd_store::archive::{self, Row, Sort, SortBy};
+
+use crate::on_call::teams::TeamFilter;
+use crate::rest::error::Error;
+use crate::rest::fields::variant_of;
+use crate::rest::query::Query;
 
 /// Empty lists match everything.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

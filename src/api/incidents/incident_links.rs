@@ -1,15 +1,15 @@
 //! `/incidents/{id}/links`: an addition of `pd`.
 
 use axum::extract::Path;
+use pd_domain::command::{CommandOutput, Operation};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::link::LinkCreate;
 
 use super::entry_of;
-use crate::api::body::Body;
-use crate::api::context::RequestContext;
-use crate::api::error::{Error, Reply};
-use crate::api::reply;
-use crate::domain::command::{CommandOutput, Operation};
-use crate::wire::rest::envelope::One;
-use crate::wire::rest::link::LinkCreate;
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
 
 /// Oldest first.
 pub(super) async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {

@@ -1,16 +1,16 @@
 //! `GET /incidents`: open and archived incidents in one order.
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use pd_domain::incident::ClosedIncident;
+use pd_store::archive::{Row, Sort};
+use pd_wire::rest::envelope::Page;
 
 use super::LoadedIncident;
 use super::filter::{IncidentFilter, row, sort};
-use crate::api::context::RequestContext;
-use crate::api::error::{Error, Reply};
-use crate::api::merge::{IncidentSource, is_live, merge};
-use crate::api::reply;
-use crate::archive::{Row, Sort};
-use crate::domain::incident::ClosedIncident;
-use crate::wire::rest::envelope::Page;
+use super::merge::{IncidentSource, is_live, merge};
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
 
 /// How many archived incidents are read at a time.
 const READS: usize = 8;
@@ -43,7 +43,7 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
 /// The first rows of the archive: as many as are wanted without the live ones, or all.
 async fn archived_rows(
     cx: &RequestContext,
-    filter: &crate::archive::Filter,
+    filter: &pd_store::archive::Filter,
     sort: Sort,
     live: &[Row],
     wanted: usize,

@@ -3,21 +3,21 @@
 use std::collections::BTreeMap;
 
 use axum::extract::Path;
+use pd_base::time::Timestamp;
+use pd_domain::channel::Channel;
+use pd_domain::id::{IncidentNumber, LongId, UserId};
+use pd_domain::incident::{ClosedIncident, Incident, LogEntry, LogEntryKind};
+use pd_domain::user::User;
+use pd_store::archive::{Filter, Sort, SortBy};
+use pd_wire::rest::envelope::Named;
 use serde::Serialize;
 use strum::VariantArray as _;
 
 use super::LoadedIncident;
-use crate::api::context::RequestContext;
-use crate::api::error::{Error, Reply};
-use crate::api::reply;
-use crate::api::view::{View, is_overview, notification_type};
-use crate::archive::{Filter, Sort, SortBy};
-use crate::domain::channel::Channel;
-use crate::domain::id::{IncidentNumber, LongId, UserId};
-use crate::domain::incident::{ClosedIncident, Incident, LogEntry, LogEntryKind};
-use crate::domain::time::Timestamp;
-use crate::domain::user::User;
-use crate::wire::rest::envelope::Named;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
+use crate::view::{View, is_overview, notification_type};
 
 /// No page reaches beyond this many entries, so `total` counts no further, and no more incidents are searched.
 const ENTRIES_MAX: usize = 10_000;

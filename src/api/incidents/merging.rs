@@ -1,14 +1,14 @@
 //! `PUT /incidents/{id}/merge`
 
 use axum::extract::Path;
+use pd_domain::command::Operation;
+use pd_wire::rest::reference::ReferenceInput;
 use serde::Deserialize;
 
-use crate::api::body::Body;
-use crate::api::context::RequestContext;
-use crate::api::error::Reply;
-use crate::api::reply;
-use crate::domain::command::Operation;
-use crate::wire::rest::reference::ReferenceInput;
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::Reply;
+use crate::rest::reply;
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct MergeRequest {

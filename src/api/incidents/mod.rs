@@ -3,27 +3,36 @@
 mod alerts;
 mod change;
 mod create;
+pub(crate) mod explanation;
+pub(crate) mod explanation_text;
 mod filter;
+pub(crate) mod history;
 mod incident_links;
+pub(crate) mod incident_page;
 mod list;
 mod log_entries;
+pub(crate) mod merge;
 mod merging;
+pub(crate) mod message_preview;
 mod notes;
 mod read;
 mod responders;
 mod snooze;
+pub(crate) mod timeline_text;
+pub(crate) mod undo;
 mod updates;
 
 use std::sync::Arc;
 
-use super::context::RequestContext;
-use super::error::Error;
+use pd_domain::access::Access::{Observe, Respond};
+use pd_domain::id::{IncidentNumber, LongId};
+use pd_domain::incident::{ClosedIncident, Incident};
+use pd_wire::rest::envelope::Page;
+use pd_wire::rest::incident as wire;
+
 use super::routes::{Routes, SelfService};
-use crate::domain::access::Access::{Observe, Respond};
-use crate::domain::id::{IncidentNumber, LongId};
-use crate::domain::incident::{ClosedIncident, Incident};
-use crate::wire::rest::envelope::Page;
-use crate::wire::rest::incident as wire;
+use crate::rest::context::RequestContext;
+use crate::rest::error::Error;
 
 pub(super) fn routes() -> Routes {
     let oneself = SelfService::CheckedByHandler("oneself");

@@ -1,15 +1,15 @@
 //! `/incidents/{id}/notes`
 
 use axum::extract::Path;
+use pd_domain::command::{CommandOutput, Operation};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::note::NoteCreate;
 
 use super::entry_of;
-use crate::api::body::Body;
-use crate::api::context::RequestContext;
-use crate::api::error::{Error, Reply};
-use crate::api::reply;
-use crate::domain::command::{CommandOutput, Operation};
-use crate::wire::rest::envelope::One;
-use crate::wire::rest::note::NoteCreate;
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
 
 /// Newest first.
 pub(super) async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {

@@ -2,15 +2,15 @@
 
 use axum::extract::Path;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use pd_domain::event::EventAddress;
+use pd_domain::incident::{Alert, StoredEvent};
+use pd_pipeline::door::EventSizeLimit;
+use pd_wire::rest::event::Which;
 
 use super::LoadedIncident;
-use crate::api::context::RequestContext;
-use crate::api::error::{Error, Reply};
-use crate::api::reply;
-use crate::domain::event::EventAddress;
-use crate::domain::incident::{Alert, StoredEvent};
-use crate::door::EventSizeLimit;
-use crate::wire::rest::event::Which;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
 
 /// How many events are read at a time.
 const READS: usize = 8;

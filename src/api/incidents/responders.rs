@@ -1,16 +1,16 @@
 //! `/incidents/{id}/responder_requests`
 
 use axum::extract::Path;
+use pd_domain::command::Operation;
+use pd_domain::id::{PolicyId, UserId};
+use pd_domain::incident::Incident;
+use pd_wire::rest::responder::{NewTarget, RequestCancel, RequestCreate, RequestReply};
 
-use crate::api::body::Body;
-use crate::api::context::RequestContext;
-use crate::api::error::{Error, Reply};
-use crate::api::fields::id_of;
-use crate::api::reply;
-use crate::domain::command::Operation;
-use crate::domain::id::{PolicyId, UserId};
-use crate::domain::incident::Incident;
-use crate::wire::rest::responder::{NewTarget, RequestCancel, RequestCreate, RequestReply};
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::id_of;
+use crate::rest::reply;
 
 const TARGETS: &str = "responder_request_targets";
 

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use axum::extract::Path;
+use pd_domain::command::Operation;
+use pd_domain::id::IncidentNumber;
+use pd_wire::rest::reference::ReferenceInput;
 use serde::Deserialize;
 
 use super::change::show;
 use super::check_incidents;
-use crate::api::body::Body;
-use crate::api::context::RequestContext;
-use crate::api::error::Reply;
-use crate::api::reply;
-use crate::domain::command::Operation;
-use crate::domain::id::IncidentNumber;
-use crate::wire::rest::reference::ReferenceInput;
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::Reply;
+use crate::rest::reply;
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct SnoozeRequest {

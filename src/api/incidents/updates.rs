@@ -2,16 +2,14 @@
 
 use axum::extract::Path;
 use http::StatusCode;
+use pd_domain::command::{CommandOutput, Operation};
+use pd_domain::id::UserId;
+use pd_wire::rest::status_update::{StatusUpdateCreate, Subscriber, Subscribers, Subscription, Unsubscribed};
 
-use crate::api::body::Body;
-use crate::api::context::RequestContext;
-use crate::api::error::{Error, Reply};
-use crate::api::reply;
-use crate::domain::command::{CommandOutput, Operation};
-use crate::domain::id::UserId;
-use crate::wire::rest::status_update::{
-    StatusUpdateCreate, Subscriber, Subscribers, Subscription, Unsubscribed,
-};
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
 
 /// An addition of `pd`. Newest first.
 pub(super) async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use imbl::ordmap::DiffItem;
-
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{Incident, LogEntryKind};
-use crate::domain::incidents::state::State;
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::{Incident, LogEntryKind};
+use pd_domain::incidents::state::State;
 
 /// What has changed: only identities, since the newest content is sent.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -124,9 +123,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::domain::id::{IdKey, UserId};
-    use crate::domain::incident::{Agent, Alert, AlertPosition, LogEntry};
-    use crate::domain::incidents::state::Account;
+    use pd_domain::id::{IdKey, UserId};
+    use pd_domain::incident::{Agent, Alert, AlertPosition, LogEntry};
+    use pd_domain::incidents::state::Account;
 
     fn at(seconds: i64) -> Timestamp {
         Timestamp::from_millis(1_767_225_600_000 + seconds * 1_000)
@@ -244,8 +243,7 @@ mod tests {
             (changes.services, changes.oncalls)
         };
         assert_eq!(flags(&new), (false, false));
-        new.open_counts
-            .insert("PSERVIC".parse().unwrap(), crate::domain::incidents::state::OpenCount::default());
+        new.open_counts.insert("PSERVIC".parse().unwrap(), pd_domain::incidents::state::OpenCount::default());
         assert_eq!(flags(&new), (true, false));
         let mut new = old.clone();
         let schedule =

@@ -1,19 +1,19 @@
 //! Writes objects as events of the stream, once for all clients that used the same URL.
 
 use bytes::Bytes;
+use pd_base::time::Timestamp;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incidents::state::State;
+use pd_domain::privacy::Viewer;
+use pd_wire::rest::envelope::One;
 use serde::Serialize;
 
 use super::changes::Changes;
 use super::position::Position;
-use crate::api::deps::Deps;
-use crate::api::links::Links;
-use crate::api::query::Query;
-use crate::api::view::View;
-use crate::domain::id::IncidentNumber;
-use crate::domain::incidents::state::State;
-use crate::domain::privacy::Viewer;
-use crate::domain::time::Timestamp;
-use crate::wire::rest::envelope::One;
+use crate::deps::Deps;
+use crate::rest::links::Links;
+use crate::rest::query::Query;
+use crate::view::View;
 
 /// Approximate size of a chunk in bytes.
 pub(super) const CHUNK: usize = 64 << 10;

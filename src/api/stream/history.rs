@@ -62,8 +62,9 @@ impl ChangeHistory {
 
 #[cfg(test)]
 mod tests {
+    use pd_domain::id::IncidentNumber;
+
     use super::*;
-    use crate::domain::id::IncidentNumber;
 
     fn of(numbers: &[u64]) -> Changes {
         let incidents = numbers.iter().map(|number| IncidentNumber(*number)).collect();

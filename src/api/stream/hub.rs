@@ -5,6 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use pd_base::clock::{SharedClock, within};
+use pd_base::time::Timestamp;
+use pd_domain::id::ServiceId;
+use pd_domain::incidents::oncall::{OnCallEntry, OnCallQuery, on_call_entries};
+use pd_domain::incidents::state::State;
+use pd_domain::schedule::Span;
+use pd_store::journal;
+use pd_wire::rest::envelope::{Many, One};
+use pd_wire::rest::service::Service;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -15,20 +24,11 @@ use super::position::Position;
 use super::reader::{QueueReceiver, QueueSender, queue};
 use super::traffic::Traffic;
 use super::{SubscribeQueue, SubscribeRequest};
-use crate::api::deps::Deps;
-use crate::api::links::Links;
-use crate::api::query::Query;
-use crate::api::services::last_incidents;
-use crate::api::status;
-use crate::clock::{SharedClock, within};
-use crate::domain::id::ServiceId;
-use crate::domain::incidents::oncall::{OnCallEntry, OnCallQuery, on_call_entries};
-use crate::domain::incidents::state::State;
-use crate::domain::schedule::Span;
-use crate::domain::time::Timestamp;
-use crate::journal;
-use crate::wire::rest::envelope::{Many, One};
-use crate::wire::rest::service::Service;
+use crate::deps::Deps;
+use crate::rest::links::Links;
+use crate::rest::query::Query;
+use crate::server::status;
+use crate::services::last_incidents;
 
 /// Minimum interval between updates; changes in between are sent together.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(100);

@@ -24,17 +24,18 @@ use http::{HeaderMap, header};
 use tokio::sync::{mpsc, oneshot};
 
 pub use self::hub::Hub;
+use pd_base::clock::within;
+use pd_domain::access::Access::{self, Observe};
+use pd_wire::stream::Hello;
+
 use self::hub::StreamStart;
 use self::position::Position;
 use self::reader::Reader;
-use super::context::RequestContext;
 use super::deps::Deps;
-use super::error::{Error, Reply};
-use super::links::Links;
 use super::routes::Routes;
-use crate::clock::within;
-use crate::domain::access::Access::{self, Observe};
-use crate::wire::stream::Hello;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::links::Links;
 
 /// Maximum number of clients that wait to be accepted.
 const WAITING: usize = 64;

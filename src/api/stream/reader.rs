@@ -6,16 +6,16 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
 use bytes::Bytes;
+use pd_domain::token::Token;
+use pd_wire::stream::Hello;
 use tokio::sync::mpsc;
 
 use super::frames::{CHUNK, EventRenderer, Frames, Item, single_event};
 use super::hub::StreamStart;
 use super::position::Position;
-use crate::api::deps::Deps;
-use crate::api::links::Links;
-use crate::api::query::Query;
-use crate::domain::token::Token;
-use crate::wire::stream::Hello;
+use crate::deps::Deps;
+use crate::rest::links::Links;
+use crate::rest::query::Query;
 
 /// Limits of a reader's queue, in chunks and in bytes. A slower client is disconnected, and resumes by its last event
 /// id.

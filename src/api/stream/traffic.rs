@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
 
 pub(super) const MINUTES: usize = 60;
 

@@ -1,16 +1,16 @@
 //! An alert as clients see it.
 
+use pd_domain::event::Severity;
+use pd_domain::id::LongId;
+use pd_domain::incident::{Alert, HoldReason, Incident, StoredEvent};
+use pd_pipeline::door;
+use pd_wire::event::{Enqueue, Image, Link, Text};
+use pd_wire::rest::alert as wire;
+use pd_wire::rest::event::{StoredEvent as WireEvent, Which};
+use pd_wire::rest::reference::Reference;
 use serde_json::Value;
 
 use super::View;
-use crate::domain::event::Severity;
-use crate::domain::id::LongId;
-use crate::domain::incident::{Alert, HoldReason, Incident, StoredEvent};
-use crate::door;
-use crate::wire::event::{Enqueue, Image, Link, Text};
-use crate::wire::rest::alert as wire;
-use crate::wire::rest::event::{StoredEvent as WireEvent, Which};
-use crate::wire::rest::reference::Reference;
 
 fn severity(severity: Severity) -> wire::Severity {
     match severity {

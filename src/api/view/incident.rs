@@ -1,15 +1,16 @@
 //! An incident as clients see it.
 
+use pd_base::time::Timestamp;
+use pd_domain::id::{IncidentNumber, LongId};
+use pd_domain::incident::{Agent, Hold, HoldReason, Incident, LogEntryKind, ResolveReason, Status};
+use pd_domain::user::Urgency;
+use pd_pipeline::keyring::links::LinkGrant;
+use pd_wire::rest::incident as wire;
+use pd_wire::rest::reference::{Linked, Reference};
+use pd_wire::rest::user::User;
+
 use super::View;
-use crate::api::maintenance_windows;
-use crate::domain::id::{IncidentNumber, LongId};
-use crate::domain::incident::{Agent, Hold, HoldReason, Incident, LogEntryKind, ResolveReason, Status};
-use crate::domain::time::Timestamp;
-use crate::domain::user::Urgency;
-use crate::keyring::links::LinkGrant;
-use crate::wire::rest::incident as wire;
-use crate::wire::rest::reference::{Linked, Reference};
-use crate::wire::rest::user::User;
+use crate::services::maintenance_windows;
 
 pub(crate) fn urgency(urgency: Urgency) -> wire::Urgency {
     match urgency {
@@ -183,7 +184,7 @@ impl View<'_> {
         }
     }
 
-    fn first_trigger(&self, incident: &Incident) -> Linked<crate::wire::rest::log_entry::LogEntry> {
+    fn first_trigger(&self, incident: &Incident) -> Linked<pd_wire::rest::log_entry::LogEntry> {
         match incident.timeline.first() {
             Some(entry) if self.query.includes("first_trigger_log_entries") => {
                 // A reference, because an incident within its own entry within itself would have no end.

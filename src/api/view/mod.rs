@@ -19,27 +19,28 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use super::deps::Deps;
-use super::links::Links;
-use super::query::Query;
-use crate::domain::id::{
+use pd_base::kind::{Kind, Names};
+use pd_base::time::Timestamp;
+use pd_domain::id::{
     IdKey, IncidentNumber, IntegrationId, LongId, ObjectId, PolicyId, PriorityId, ScheduleId, ServiceId,
     TeamId, UserId,
 };
-use crate::domain::incident::{Agent, ClosedIncident};
-use crate::domain::incidents::state::State;
-use crate::domain::incidents::table::{Id, Object};
-use crate::domain::policy::EscalationPolicy;
-use crate::domain::privacy::Viewer;
-use crate::domain::schedule::Schedule;
-use crate::domain::service::{Integration, Service};
-use crate::domain::team::Team;
-use crate::domain::time::Timestamp;
-use crate::domain::user::{Channel, User};
-use crate::keyring::Keyring;
-use crate::kind::{Kind, Names};
-use crate::wire::rest::priority::Priority;
-use crate::wire::rest::reference::{Linked, Reference};
+use pd_domain::incident::{Agent, ClosedIncident};
+use pd_domain::incidents::state::State;
+use pd_domain::incidents::table::{Id, Object};
+use pd_domain::policy::EscalationPolicy;
+use pd_domain::privacy::Viewer;
+use pd_domain::schedule::Schedule;
+use pd_domain::service::{Integration, Service};
+use pd_domain::team::Team;
+use pd_domain::user::{Channel, User};
+use pd_pipeline::keyring::Keyring;
+use pd_wire::rest::priority::Priority;
+use pd_wire::rest::reference::{Linked, Reference};
+
+use super::deps::Deps;
+use crate::rest::links::Links;
+use crate::rest::query::Query;
 
 /// One consistent state, and how to show it.
 pub(crate) struct View<'a> {

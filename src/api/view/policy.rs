@@ -1,15 +1,16 @@
 //! Escalation policies, and who is on call, as clients see them.
 
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use pd_domain::id::{ObjectId, PolicyId};
+use pd_domain::incidents::oncall::OnCallEntry;
+use pd_domain::policy::{EscalationPolicy, EscalationRule, Target};
+use pd_wire::rest::escalation_policy as wire;
+use pd_wire::rest::oncall::Oncall;
+use pd_wire::rest::reference::{Linked, Reference};
+
 use super::View;
-use crate::domain::id::{ObjectId, PolicyId};
-use crate::domain::incidents::oncall::OnCallEntry;
-use crate::domain::policy::{EscalationPolicy, EscalationRule, Target};
-use crate::domain::schedule::zone::Zone;
-use crate::domain::time::Timestamp;
-use crate::kind::Kind;
-use crate::wire::rest::escalation_policy as wire;
-use crate::wire::rest::oncall::Oncall;
-use crate::wire::rest::reference::{Linked, Reference};
 
 impl View<'_> {
     /// The full policy if `include[]` has this name, else a reference.

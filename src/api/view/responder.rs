@@ -1,12 +1,13 @@
 //! An incident's responder requests, status updates and links as clients see them.
 
+use pd_domain::id::LongId;
+use pd_domain::incident::{Incident, LogEntry, LogEntryKind};
+use pd_domain::responder::Responder;
+use pd_wire::rest::link::Link;
+use pd_wire::rest::responder as wire;
+use pd_wire::rest::status_update::StatusUpdate;
+
 use super::View;
-use crate::domain::id::LongId;
-use crate::domain::incident::{Incident, LogEntry, LogEntryKind};
-use crate::domain::responder::Responder;
-use crate::wire::rest::link::Link;
-use crate::wire::rest::responder as wire;
-use crate::wire::rest::status_update::StatusUpdate;
 
 impl View<'_> {
     pub(crate) fn responder(&self, incident: &Incident, responder: &Responder) -> wire::Responder {

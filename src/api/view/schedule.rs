@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use super::View;
-use crate::domain::id::{ScheduleId, UserId};
-use crate::domain::schedule::zone::Zone;
-use crate::domain::schedule::{
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use pd_domain::id::{ScheduleId, UserId};
+use pd_domain::schedule::{
     Layer, LayerAbsence, Override, ResolvedSchedule, Restriction, Schedule, Shift, Span, clip, gaps,
     join_by_user, percentage,
 };
-use crate::domain::time::Timestamp;
-use crate::wire::rest::reference::Linked;
-use crate::wire::rest::schedule as wire;
+use pd_wire::rest::reference::Linked;
+use pd_wire::rest::schedule as wire;
+
+use super::View;
 
 #[derive(Clone, Debug)]
 pub(crate) struct RenderOptions {

@@ -1,13 +1,13 @@
 //! Services and integrations as clients see them.
 
+use pd_domain::id::ServiceId;
+use pd_domain::service::{HoursUrgency, Integration, Service, UrgencyRule};
+use pd_domain::support_hours::{Edge, ScheduledAction, SupportHours};
+use pd_wire::rest::reference::{Linked, Reference};
+use pd_wire::rest::{integration as wire_integration, service as wire};
+
 use super::View;
-use crate::api::grouping;
-use crate::domain::id::ServiceId;
-use crate::domain::service::{HoursUrgency, Integration, Service, UrgencyRule};
-use crate::domain::support_hours::{Edge, ScheduledAction, SupportHours};
-use crate::wire::rest::integration as wire_integration;
-use crate::wire::rest::reference::{Linked, Reference};
-use crate::wire::rest::service as wire;
+use crate::services::grouping;
 
 impl View<'_> {
     /// The full service if `include[]` has this name, else a reference.
@@ -69,7 +69,7 @@ impl View<'_> {
     fn policy_link_boxed(
         &self,
         service: &Service,
-    ) -> Linked<Box<crate::wire::rest::escalation_policy::EscalationPolicy>> {
+    ) -> Linked<Box<pd_wire::rest::escalation_policy::EscalationPolicy>> {
         match self.policy_link(service.escalation_policy, "escalation_policies") {
             Linked::Object(policy) => Linked::Object(Box::new(policy)),
             Linked::Reference(reference) => Linked::Reference(reference),

@@ -2,18 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use super::View;
-use crate::api::timeline_text;
-use crate::domain::channel::Channel;
-use crate::domain::id::{LongId, UserId};
-use crate::domain::incident::{
+use pd_base::time::Timestamp;
+use pd_domain::channel::Channel;
+use pd_domain::id::{LongId, UserId};
+use pd_domain::incident::{
     Agent, EscalateReason, Incident, LogEntry, LogEntryKind, NotifyOutcome, UnacknowledgeReason,
 };
-use crate::domain::time::Timestamp;
-use crate::domain::user::User;
-use crate::wire::rest::log_entry as wire;
-use crate::wire::rest::note::{Note, NoteChannel};
-use crate::wire::rest::reference::{Linked, Reference};
+use pd_domain::user::User;
+use pd_wire::rest::log_entry as wire;
+use pd_wire::rest::note::{Note, NoteChannel};
+use pd_wire::rest::reference::{Linked, Reference};
+
+use super::View;
+use crate::incidents::timeline_text;
 
 impl View<'_> {
     /// A time in a sentence: in the time zone of the query, or in ISO 8601.
@@ -39,7 +40,7 @@ impl View<'_> {
         incident: &Incident,
         index: u32,
         entry: &LogEntry,
-        linked: Linked<Box<crate::wire::rest::incident::Incident>>,
+        linked: Linked<Box<pd_wire::rest::incident::Incident>>,
     ) -> wire::LogEntry {
         let id = self.id_key.encode(LongId::LogEntry(incident.number, index));
         let summary = self.entry_text(incident, entry);
@@ -84,7 +85,7 @@ impl View<'_> {
         })
     }
 
-    fn incident_link(&self, incident: &Incident) -> Linked<Box<crate::wire::rest::incident::Incident>> {
+    fn incident_link(&self, incident: &Incident) -> Linked<Box<pd_wire::rest::incident::Incident>> {
         if self.query.includes("incidents") {
             Linked::Object(Box::new(Box::new(self.incident(incident))))
         } else {

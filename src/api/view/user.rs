@@ -1,15 +1,14 @@
 //! Users, their contact methods and notification rules as clients see them.
 
+use pd_base::time::Timestamp;
+use pd_domain::channel::ExtraField;
+use pd_domain::id::UserId;
+use pd_domain::sealed::Sealed;
+use pd_domain::user::{Channel, ContactHealth, ContactMethod, NotificationRule, Occasion, Role, User};
+use pd_wire::rest::reference::{Linked, Reference};
+use pd_wire::rest::{contact_method as wire_contact, notification_rule as wire_rule, user as wire};
+
 use super::View;
-use crate::domain::channel::ExtraField;
-use crate::domain::id::UserId;
-use crate::domain::sealed::Sealed;
-use crate::domain::time::Timestamp;
-use crate::domain::user::{Channel, ContactHealth, ContactMethod, NotificationRule, Occasion, Role, User};
-use crate::wire::rest::contact_method as wire_contact;
-use crate::wire::rest::notification_rule as wire_rule;
-use crate::wire::rest::reference::{Linked, Reference};
-use crate::wire::rest::user as wire;
 
 /// Clients of earlier releases see these as enabled, whatever is configured.
 const ALWAYS_ENABLED: [Channel; 3] = [Channel::Email, Channel::Webhook, Channel::Console];

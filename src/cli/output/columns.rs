@@ -2,14 +2,14 @@
 
 use std::cmp::Ordering;
 
+use pd_base::config::nearest;
+use pd_base::time::Timestamp;
 use serde_json::Value;
 
 use super::super::error::CliError;
 use super::escape::escape;
 use super::table::Column;
 use super::time::TimeFormat;
-use crate::config::nearest;
-use crate::domain::time::Timestamp;
 
 /// A column to sort by, as it was typed: `-` before it reverses the order.
 #[derive(Clone, PartialEq, Eq, Debug)]

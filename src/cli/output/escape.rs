@@ -5,9 +5,8 @@
 use std::collections::BTreeSet;
 use std::io;
 
+use pd_tui::text::is_control;
 use serde_json::{Map, Value};
-
-use crate::tui::text::is_control;
 
 /// `text` on one line, with control characters as `\n`, `\x1b` and so on.
 pub(crate) fn escape(text: &str) -> String {
@@ -159,7 +158,7 @@ pub(super) mod tests {
     }
 
     /// Values of all kinds, with texts that look like something else in one of the formats.
-    pub(in crate::cli::output) fn values() -> impl Strategy<Value = Value> {
+    pub(in crate::output) fn values() -> impl Strategy<Value = Value> {
         let text = prop_oneof![
             "[ -~]{0,12}",
             "[\\PCa\"'\\\\,:#&*!|>%@`\n\r\t\u{7}\u{1b}\u{7f}\u{85}\u{9b}\u{200c}\u{200e}\u{2028}\u{202e}\u{feff}=-]{0,12}",

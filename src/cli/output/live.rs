@@ -1,18 +1,18 @@
 //! Output that arrives one object at a time, or is redrawn.
 
 use anstream::ColorChoice;
+use pd_base::time::Timestamp;
 use serde_json::Value;
 
 use super::super::error::CliError;
 use super::{Column, Format, Output, Tone, csv, escape, escape_json, table, yaml};
-use crate::domain::time::Timestamp;
 
 impl Output {
     /// Writes one of many objects that arrive one by one, on a line of its own.
     ///
     /// # Errors
     /// The stream fails, a column is unknown, or a filter or template fails.
-    pub(in crate::cli) fn print_item(
+    pub(crate) fn print_item(
         &mut self,
         kind: &str,
         item: &Value,
@@ -59,7 +59,7 @@ impl Output {
     }
 
     /// Whether text for people goes to a terminal, so that it can be redrawn.
-    pub(in crate::cli) fn can_redraw(&self) -> bool {
+    pub(crate) fn can_redraw(&self) -> bool {
         self.terminal && self.is_text()
     }
 
@@ -67,7 +67,7 @@ impl Output {
     ///
     /// # Errors
     /// The stream fails, or a column is unknown.
-    pub(in crate::cli) fn redraw(
+    pub(crate) fn redraw(
         &mut self,
         items: &[Value],
         columns: &[Column],

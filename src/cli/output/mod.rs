@@ -33,8 +33,9 @@ pub(super) use table::{Cell, Column, Tone, column, shrinking, wide};
 pub(super) use template::Template;
 pub(super) use time::{TimeFormat, span};
 
+use pd_base::time::Timestamp;
+
 use super::error::CliError;
-use crate::domain::time::Timestamp;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
 pub(super) enum Format {

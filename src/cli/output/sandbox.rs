@@ -7,13 +7,13 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::Transformation;
 use super::template::Audience;
-use crate::domain::time::Timestamp;
 
 /// Time limit of a filter or template.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -108,7 +108,7 @@ fn run_in_helper(work: &Work, value: &Value) -> io::Result<Result<String, String
 }
 
 /// Runs the helper if this process was started as one; else `None`.
-pub(in crate::cli) fn run_if_helper(args: &[std::ffi::OsString]) -> Option<ExitCode> {
+pub(crate) fn run_if_helper(args: &[std::ffi::OsString]) -> Option<ExitCode> {
     let [_, word] = args else { return None };
     (word == HELPER_ARGUMENT).then(|| match serve_task() {
         Ok(()) => ExitCode::SUCCESS,

@@ -169,10 +169,10 @@ pub(super) fn spaced(item: &Value, columns: &[&Column], moment: &TimeFormat) -> 
 
 #[cfg(test)]
 mod tests {
+    use pd_base::time::Timestamp;
     use serde_json::json;
 
     use super::*;
-    use crate::domain::time::Timestamp;
 
     const NAME: Column = column("NAME", |it, _| Cell::new(it["name"].as_str().unwrap_or("")));
     const TEXT: Column =

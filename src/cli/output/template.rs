@@ -4,12 +4,12 @@ use std::io;
 
 use minijinja::value::{Serde, ValueKind};
 use minijinja::{Environment, Error, ErrorKind, UndefinedBehavior, Value, context};
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::escape::{escape_json, escape_lines};
 use super::sandbox::with_deep_stack;
 use super::time::TimeFormat;
-use crate::domain::time::Timestamp;
 
 /// Maximum number of steps of a template.
 const FUEL: u64 = 20_000_000;

@@ -1,9 +1,8 @@
 //! Formats times: relative for people, exact for programs.
 
 use jiff::tz::TimeZone;
-
-use crate::domain::schedule::zone::Zone;
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct TimeFormat {

@@ -173,7 +173,7 @@ fn our_own_words_are_left_alone() {
 
 #[test]
 fn no_command_of_ours_is_called_unsupported() {
-    let ours = crate::cli::Cli::command();
+    let ours = crate::Cli::command();
     for (theirs, _) in UNSUPPORTED {
         assert!(theirs.split(' ').try_fold(&ours, |it, word| it.find_subcommand(word)).is_none(), "{theirs}");
     }

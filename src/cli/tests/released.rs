@@ -14,7 +14,7 @@ use super::super::Cli;
 use super::super::error::Exit;
 use super::shell_words;
 
-const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/15bf717.cli");
+const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden/15bf717.cli");
 
 /// The lines of one argument: `pd list --status STATUS`, `pd list --status=triggered`, `pd list -s STATUS`.
 fn argument(path: &str, arg: &Arg, into: &mut BTreeSet<String>) {

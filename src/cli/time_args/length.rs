@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Span, SpanRelativeTo};
-
-use crate::config;
+use pd_base::config;
 
 const EXPECTED: &str = "expected a duration, such as 90m, 1h30m or 2d";
 
@@ -12,7 +11,7 @@ const EXPECTED: &str = "expected a duration, such as 90m, 1h30m or 2d";
 ///
 /// # Errors
 /// The expected form.
-pub(in crate::cli) fn length(typed: &str) -> Result<Duration, String> {
+pub(crate) fn length(typed: &str) -> Result<Duration, String> {
     let text = typed.trim().to_lowercase().replace(" and ", " ");
     if let Ok(length) = config::duration(&text) {
         return Ok(length);

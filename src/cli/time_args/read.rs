@@ -6,15 +6,15 @@
 use jiff::ToSpan as _;
 use jiff::civil::{Date, DateTime, Time, Weekday};
 use jiff::tz::{AmbiguousOffset, TimeZone};
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 
 use super::length::{length, span};
 use super::words::{self, Day, TimeOfDay};
-use crate::domain::schedule::zone::Zone;
-use crate::domain::time::Timestamp;
 
 /// Which time is meant if several match.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::cli) enum Direction {
+pub(crate) enum Direction {
     /// For a start or an end: the first one after this. A duration such as `3h` counts from now.
     Ahead(Timestamp),
     /// For a search: the last one. A duration such as `3h` counts back.
@@ -25,7 +25,7 @@ pub(in crate::cli) enum Direction {
 
 /// Why a text is not a time, and what would be one.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(in crate::cli) struct TimeError {
+pub(crate) struct TimeError {
     pub(super) message: String,
     pub(super) hint: String,
 }

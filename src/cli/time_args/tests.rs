@@ -7,8 +7,8 @@ use jiff::tz::TimeZone;
 
 use super::read::{TimeError, read, time_of_day};
 use super::{Direction, WallClock, length, short_time};
-use crate::domain::schedule::zone::Zone;
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 
 /// A Friday, 18:48 in Berlin.
 const FRIDAY: &str = "2026-12-18T17:48:00Z";

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Entry, Error, Spool};
-use crate::client::{self, Client, events};
+use crate::{Client, events};
 
 #[derive(Debug, Default)]
 pub struct FlushResult {
@@ -18,7 +18,7 @@ pub struct FlushResult {
     /// Number of events that still wait for this server.
     pub remaining: usize,
     /// Why the rest was not sent.
-    pub error: Option<client::Error>,
+    pub error: Option<crate::Error>,
     /// Whether another process is sending events.
     pub busy: bool,
 }
@@ -85,10 +85,10 @@ async fn send(
             done.sent += 1;
         }
         // Neither is about the event: a retry may help, or another server answered.
-        Err(error @ (client::Error::InvalidResponse { .. } | client::Error::Setup(_))) => stop(done, error),
+        Err(error @ (crate::Error::InvalidResponse { .. } | crate::Error::Setup(_))) => stop(done, error),
         Err(error) if error.is_unavailable() => stop(done, error),
         // Looking up its service needs a token; a command that has one sends it.
-        Err(client::Error::Auth { .. }) if entry.event.get(events::SERVICE_FIELD).is_some() => {
+        Err(crate::Error::Auth { .. }) if entry.event.get(events::SERVICE_FIELD).is_some() => {
             done.remaining += 1
         }
         Err(error) => {
@@ -101,7 +101,7 @@ async fn send(
     Ok(())
 }
 
-fn stop(done: &mut FlushResult, error: client::Error) {
+fn stop(done: &mut FlushResult, error: crate::Error) {
     done.remaining += 1;
     done.error = Some(error);
 }

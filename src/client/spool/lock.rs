@@ -6,11 +6,11 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::Duration;
 
+use pd_base::clock::Clock;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
 use super::Error;
-use crate::clock::Clock;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

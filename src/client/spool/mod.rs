@@ -20,9 +20,10 @@ pub use flush::{FlushResult, flush};
 pub use lock::Lock;
 pub use retry::{BACKOFF, BackgroundLock, Progress};
 
+use pd_base::clock::Clock;
+use pd_base::time::Timestamp;
+
 use super::private_file;
-use crate::clock::Clock;
-use crate::domain::time::Timestamp;
 
 /// Maximum number of events in the spool, including rejected ones.
 pub const EVENTS_MAX: usize = 10_000;
@@ -236,7 +237,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::clock::SystemClock;
+    use pd_base::clock::SystemClock;
 
     fn entry(n: u64) -> Entry {
         Entry {

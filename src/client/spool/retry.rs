@@ -3,12 +3,12 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use pd_base::backoff::Backoff;
+use pd_base::clock::Clock;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Error, Lock, Spool, SpooledEvent};
-use crate::backoff::Backoff;
-use crate::clock::Clock;
-use crate::domain::time::Timestamp;
 
 /// The lock file of the background sender, in the spool's directory.
 const LOCK_FILE: &str = "retry.lock";
@@ -83,7 +83,7 @@ impl Spool {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
-    use crate::clock::SystemClock;
+    use pd_base::clock::SystemClock;
 
     #[tokio::test]
     async fn one_process_at_a_time_says_how_it_goes() {

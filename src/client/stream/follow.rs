@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use pd_base::backoff::Backoff;
+use pd_base::time::Timestamp;
+use pd_wire::stream::{Change, Event};
+
 use super::Stream;
-use crate::backoff::Backoff;
-use crate::client::error::Error;
-use crate::client::http::Client;
-use crate::domain::time::Timestamp;
-use crate::wire::stream::{Change, Event};
+use crate::error::Error;
+use crate::http::Client;
 
 /// Maximum of the first pause before reconnecting.
 const FIRST_PAUSE_MAX: Duration = Duration::from_millis(500);

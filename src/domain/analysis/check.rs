@@ -13,14 +13,14 @@ use std::sync::Arc;
 use super::level::{self, RenderedSchedules, UnreachableCause};
 use super::reachability::{Reachability, reachability};
 use super::spans::minus;
-use crate::domain::id::{LayerId, PolicyId, ScheduleId, ServiceId, UserId};
-use crate::domain::incidents::state::State;
-use crate::domain::policy::{EscalationPolicy, EscalationRule, Target};
-use crate::domain::rule::RuleScope;
-use crate::domain::schedule::Span;
-use crate::domain::schedule::absence::merge_spans;
-use crate::domain::service::Service;
-use crate::domain::user::{Channel, Urgency};
+use crate::id::{LayerId, PolicyId, ScheduleId, ServiceId, UserId};
+use crate::incidents::state::State;
+use crate::policy::{EscalationPolicy, EscalationRule, Target};
+use crate::rule::RuleScope;
+use crate::schedule::Span;
+use crate::schedule::absence::merge_spans;
+use crate::service::Service;
+use crate::user::{Channel, Urgency};
 
 pub use super::level::{RenderedSchedules as Rendered, UnreachableCause as Why};
 

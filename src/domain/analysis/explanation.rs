@@ -7,17 +7,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::not_paged;
-use crate::domain::id::{ContactMethodId, ScheduleId, UserId};
-use crate::domain::incident::{
+use crate::id::{ContactMethodId, ScheduleId, UserId};
+use crate::incident::{
     Agent, CancelReason, EscalateReason, Hold, Incident, LogEntry, LogEntryKind, NotifyOutcome,
 };
-use crate::domain::incidents::state::State;
-use crate::domain::notify::{self, NotificationId};
-use crate::domain::responder::Reply;
-use crate::domain::schedule::ScheduleOnCall;
-use crate::domain::time::Timestamp;
-use crate::domain::user::{Channel, Occasion, Urgency, User};
+use crate::incidents::state::State;
+use crate::notify::{self, NotificationId};
+use crate::responder::Reply;
+use crate::schedule::ScheduleOnCall;
+use crate::user::{Channel, Occasion, Urgency, User};
 
 /// Why a user was paged or not.
 #[derive(Clone, PartialEq, Debug)]
@@ -345,6 +346,6 @@ impl Explainer<'_> {
     }
 }
 
-fn of_urgency(user: &User, urgency: Urgency) -> impl Iterator<Item = &crate::domain::user::NotificationRule> {
+fn of_urgency(user: &User, urgency: Urgency) -> impl Iterator<Item = &crate::user::NotificationRule> {
     user.rules_for(Occasion::Page, urgency)
 }

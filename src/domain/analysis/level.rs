@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::reachability::Reachability;
 use super::spans::{meet, minus};
-use crate::domain::id::{ScheduleId, UserId};
-use crate::domain::incidents::state::State;
-use crate::domain::policy::{EscalationRule, Strategy, Target};
-use crate::domain::schedule::absence::merge_spans;
-use crate::domain::schedule::{LayerAbsence, Span, join_by_user};
+use crate::id::{ScheduleId, UserId};
+use crate::incidents::state::State;
+use crate::policy::{EscalationRule, Strategy, Target};
+use crate::schedule::absence::merge_spans;
+use crate::schedule::{LayerAbsence, Span, join_by_user};
 
 /// The final schedules, each rendered once over a range.
 #[derive(Clone, PartialEq, Debug)]

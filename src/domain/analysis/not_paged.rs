@@ -3,13 +3,14 @@
 
 use std::collections::BTreeSet;
 
+use pd_base::time::Timestamp;
+
 use super::explanation::{EscalationStop, PageReason, TimedReason};
-use crate::domain::id::UserId;
-use crate::domain::incident::{Incident, LogEntry, LogEntryKind};
-use crate::domain::incidents::state::State;
-use crate::domain::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
-use crate::domain::schedule::LevelOnCall;
-use crate::domain::time::Timestamp;
+use crate::id::UserId;
+use crate::incident::{Incident, LogEntry, LogEntryKind};
+use crate::incidents::state::State;
+use crate::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
+use crate::schedule::LevelOnCall;
 
 /// Maximum number of explanations per user and level. Later ones would say the same.
 const ENTRIES_MAX: usize = 3;

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::domain::incidents::decide::page_steps;
-use crate::domain::time::Timestamp;
-use crate::domain::user::{Channel, Urgency, User};
+use pd_base::time::Timestamp;
+
+use crate::incidents::decide::page_steps;
+use crate::user::{Channel, Urgency, User};
 
 /// Result of a page to a user.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -4,19 +4,18 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
-use crate::domain::event::Event;
-use crate::domain::id::{ContactMethodId, IncidentNumber, UserId};
-use crate::domain::incident::{Incident, LogEntry, LogEntryKind, NotifyOutcome, PageId};
-use crate::domain::incidents;
-use crate::domain::incidents::decide::{EventDryRun, dry_run_event};
-use crate::domain::incidents::fact::{Fact, UserPaged};
-use crate::domain::incidents::state::State;
-use crate::domain::notify;
-use crate::domain::notify::input::AttemptOutcome;
-use crate::domain::time::Timestamp;
-use crate::domain::user::Channel;
+use crate::event::Event;
+use crate::id::{ContactMethodId, IncidentNumber, UserId};
+use crate::incident::{Incident, LogEntry, LogEntryKind, NotifyOutcome, PageId};
+use crate::incidents::decide::{EventDryRun, dry_run_event};
+use crate::incidents::fact::{Fact, UserPaged};
+use crate::incidents::state::State;
+use crate::notify::input::AttemptOutcome;
+use crate::user::Channel;
+use crate::{incidents, notify};
 
 /// How much time after the event is simulated.
 pub const HORIZON: Duration = Duration::from_secs(30 * 24 * 60 * 60);

@@ -1,6 +1,6 @@
 //! Operations on lists of spans that are in order and do not touch.
 
-use crate::domain::schedule::Span;
+use crate::schedule::Span;
 
 /// The parts of `from` that lie in none of `without`. Both must be in order and not touch.
 pub(super) fn minus(from: &[Span], without: &[Span]) -> Vec<Span> {
@@ -39,9 +39,10 @@ pub(super) fn meet(one: &[Span], other: &[Span]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use pd_base::time::Timestamp;
+
     use super::*;
-    use crate::domain::schedule::absence::merge_spans;
-    use crate::domain::time::Timestamp;
+    use crate::schedule::absence::merge_spans;
 
     fn spans(bits: u32) -> Vec<Span> {
         let at = |n: u32| Timestamp::from_millis(i64::from(n));

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use minijinja::value::{Object, Value};
 
 use super::work::{WORK_MAX, Work};
-use crate::domain::event::EventExcerpt;
-use crate::domain::rule::AmendedFields;
+use crate::event::EventExcerpt;
+use crate::rule::AmendedFields;
 
 /// Names that an expression can use. `event` is everything that was received; the others are parts of it.
 pub const FIELD_NAMES: &[&str] = &[

@@ -4,6 +4,8 @@ pub mod queue;
 
 use std::sync::Arc;
 
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
@@ -15,8 +17,6 @@ use super::incident_event::EventType;
 use super::incidents::state::{State, StoredObject};
 use super::incidents::table::{Object, ObjectRules, Table};
 use super::subscriber::{Endpoint, Subscriber};
-use super::time::Timestamp;
-use crate::kind::Kind;
 
 const COUNT_MAX: usize = 2_000;
 const PER_SERVICE_MAX: usize = 4;

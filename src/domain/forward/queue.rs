@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use imbl::OrdMap;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::domain::event::{DedupKey, EventAction, EventAddress, EventExcerpt};
-use crate::domain::id::ObjectId;
-use crate::domain::time::Timestamp;
+use crate::event::{DedupKey, EventAction, EventAddress, EventExcerpt};
+use crate::id::ObjectId;
 
 /// Limits of a backlog. Beyond them, the oldest events are skipped.
 pub const BACKLOG_AGE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -131,8 +131,8 @@ impl Queue {
 #[expect(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
-    use crate::domain::incidents::snapshot;
-    use crate::domain::incidents::state::State;
+    use crate::incidents::snapshot;
+    use crate::incidents::state::State;
 
     const START: Timestamp = Timestamp::EPOCH;
     const MINUTE: Duration = Duration::from_secs(60);

@@ -2,43 +2,43 @@
 
 use std::sync::Arc;
 
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::{EnumDiscriminants, EnumString, VariantNames};
 use uuid::Uuid;
 
 use super::state::StoredObject;
-use crate::domain::action::{ActionKind, OverrideChange};
-use crate::domain::audit::Change;
-use crate::domain::change_event::ChangeEvent;
-use crate::domain::command::CommandResult;
-use crate::domain::directions::RequestResult;
-use crate::domain::event::{DedupKey, EventAddress, EventExcerpt};
-use crate::domain::forward::queue::Progress;
-use crate::domain::heartbeat::{Heartbeat, LastPing};
-use crate::domain::id::{
+use crate::action::{ActionKind, OverrideChange};
+use crate::audit::Change;
+use crate::change_event::ChangeEvent;
+use crate::command::CommandResult;
+use crate::directions::RequestResult;
+use crate::event::{DedupKey, EventAddress, EventExcerpt};
+use crate::forward::queue::Progress;
+use crate::heartbeat::{Heartbeat, LastPing};
+use crate::id::{
     CalendarId, ContactMethodId, EscalationRuleId, FeedId, HeartbeatId, IdKey, IncidentNumber, IntegrationId,
     MaintenanceWindowId, NotificationRuleId, ObjectId, OverrideId, PolicyId, PriorityId, ScheduleId,
     ServiceId, TeamId, TokenId, UserId,
 };
-use crate::domain::incident::{
+use crate::incident::{
     Agent, Alert, CancelReason, EscalateReason, Hold, NotifyOutcome, PageId, ReleaseReason, ResolveReason,
     UnacknowledgeReason, UnreachedReason,
 };
-use crate::domain::maintenance::MaintenanceWindow;
-use crate::domain::policy::EscalationPolicy;
-use crate::domain::purpose::{Audience, Purpose};
-use crate::domain::responder::Reply;
-use crate::domain::rule::{AmendedFields, Rule, RuleCount, RuleEffect, RuleRef, RuleScope};
-use crate::domain::schedule::{Calendar, Feed, LevelOnCall, Override, Schedule};
-use crate::domain::sealed::Sealed;
-use crate::domain::service::{Integration, Service};
-use crate::domain::shift_notice::ShiftWatch;
-use crate::domain::support_hours::UrgencyChange;
-use crate::domain::team::Team;
-use crate::domain::time::Timestamp;
-use crate::domain::token::Token;
-use crate::domain::user::{Channel, ContactMethod, NotificationRule, Urgency, User};
-use crate::kind::Kind;
+use crate::maintenance::MaintenanceWindow;
+use crate::policy::EscalationPolicy;
+use crate::purpose::{Audience, Purpose};
+use crate::responder::Reply;
+use crate::rule::{AmendedFields, Rule, RuleCount, RuleEffect, RuleRef, RuleScope};
+use crate::schedule::{Calendar, Feed, LevelOnCall, Override, Schedule};
+use crate::sealed::Sealed;
+use crate::service::{Integration, Service};
+use crate::shift_notice::ShiftWatch;
+use crate::support_hours::UrgencyChange;
+use crate::team::Team;
+use crate::token::Token;
+use crate::user::{Channel, ContactMethod, NotificationRule, Urgency, User};
 
 /// A recorded change of the configuration or of an incident.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, VariantNames, EnumDiscriminants)]
@@ -60,7 +60,7 @@ pub enum Fact {
     },
     /// Entries and snapshots after this fact may use this format, which older releases cannot read.
     FormatEnabled {
-        /// See [`crate::domain::format`].
+        /// See [`crate::format`].
         format: u16,
         at: Timestamp,
     },

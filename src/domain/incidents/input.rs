@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
-use crate::domain::change_event::IncomingChange;
-use crate::domain::command::Command;
-use crate::domain::event::{Event, EventAddress};
-use crate::domain::heartbeat::Ping;
-use crate::domain::id::IncidentNumber;
-use crate::domain::notify;
-use crate::domain::service::RoutingKey;
-use crate::domain::time::Timestamp;
+use crate::change_event::IncomingChange;
+use crate::command::Command;
+use crate::event::{Event, EventAddress};
+use crate::heartbeat::Ping;
+use crate::id::IncidentNumber;
+use crate::notify;
+use crate::service::RoutingKey;
 
 /// One input. Timers are not inputs: every batch also decides whatever is due at `now`.
 #[derive(Clone, PartialEq, Debug)]

@@ -13,4 +13,4 @@ pub mod state;
 pub mod table;
 
 #[cfg(test)]
-pub(in crate::domain) mod tests;
+pub(crate) mod tests;

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::state::State;
-use crate::domain::id::{PolicyId, ScheduleId, UserId};
-use crate::domain::policy::Target;
-use crate::domain::schedule::absence::Absences;
-use crate::domain::schedule::{Schedule, Span, join_by_user};
+use crate::id::{PolicyId, ScheduleId, UserId};
+use crate::policy::Target;
+use crate::schedule::absence::Absences;
+use crate::schedule::{Schedule, Span, join_by_user};
 
 /// A query for on-call users. An empty list matches everything.
 #[derive(Clone, PartialEq, Debug)]

@@ -4,34 +4,33 @@
 
 use std::sync::Arc;
 
+use pd_base::fields::is_default;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::evolve;
 use super::fact::RememberedClose;
 use super::state::{Account, CommandRecord, Door, Quarantined, State, StoredObject};
-use crate::domain::action::LastAction;
-use crate::domain::audit::Change;
-use crate::domain::change_event::ChangeEvent;
-use crate::domain::command::CommandResult;
-use crate::domain::directions::RequestResult;
-use crate::domain::forward::queue::{QueueStatus, QueuedEvent};
-use crate::domain::heartbeat::Heartbeat;
-use crate::domain::id::ObjectId;
-use crate::domain::id::{EscalationRuleId, ScheduleId};
-use crate::domain::incident::Incident;
-use crate::domain::maintenance::MaintenanceWindow;
-use crate::domain::policy::EscalationPolicy;
-use crate::domain::rule::{Rule, RuleCount, RuleRef, RuleScope};
-use crate::domain::schedule::{Calendar, Feed, Schedule};
-use crate::domain::service::Service;
-use crate::domain::shift_notice::ShiftWatch;
-use crate::domain::team::Team;
-use crate::domain::time::Timestamp;
-use crate::domain::token::Token;
-use crate::domain::user::User;
-use crate::fields::is_default;
-use crate::kind::Kind;
+use crate::action::LastAction;
+use crate::audit::Change;
+use crate::change_event::ChangeEvent;
+use crate::command::CommandResult;
+use crate::directions::RequestResult;
+use crate::forward::queue::{QueueStatus, QueuedEvent};
+use crate::heartbeat::Heartbeat;
+use crate::id::{EscalationRuleId, ObjectId, ScheduleId};
+use crate::incident::Incident;
+use crate::maintenance::MaintenanceWindow;
+use crate::policy::EscalationPolicy;
+use crate::rule::{Rule, RuleCount, RuleRef, RuleScope};
+use crate::schedule::{Calendar, Feed, Schedule};
+use crate::service::Service;
+use crate::shift_notice::ShiftWatch;
+use crate::team::Team;
+use crate::token::Token;
+use crate::user::User;
 
 /// One element of the state. Stored names never change their meaning.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

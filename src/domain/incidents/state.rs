@@ -3,40 +3,40 @@
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet, Vector};
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::fact::RememberedClose;
 use super::table::{AnyObject, AnyTable, ObjectRules, Table};
-use crate::domain::action::LastAction;
-use crate::domain::audit::Change;
-use crate::domain::change_event::ChangeEvent;
-use crate::domain::command::CommandResult;
-use crate::domain::directions::RequestResult;
-use crate::domain::event::{DedupKey, EventAddress};
-use crate::domain::forward::Forward;
-use crate::domain::forward::queue::Queue;
-use crate::domain::heartbeat::Heartbeat;
-use crate::domain::id::{
+use crate::action::LastAction;
+use crate::audit::Change;
+use crate::change_event::ChangeEvent;
+use crate::command::CommandResult;
+use crate::directions::RequestResult;
+use crate::event::{DedupKey, EventAddress};
+use crate::forward::Forward;
+use crate::forward::queue::Queue;
+use crate::heartbeat::Heartbeat;
+use crate::id::{
     EscalationRuleId, HeartbeatId, IdKey, IncidentNumber, IntegrationId, MaintenanceWindowId, ObjectId,
     ScheduleId, ServiceId, UserId,
 };
-use crate::domain::incident::{Alert, AlertPosition, Incident};
-use crate::domain::maintenance::MaintenanceWindow;
-use crate::domain::policy::EscalationPolicy;
-use crate::domain::rule::{Rule, RuleCount, RuleRef, RuleScope};
-use crate::domain::schedule::absence::Absences;
-use crate::domain::schedule::{Calendar, Feed, ResolvedSchedule, Schedule};
-use crate::domain::service::{Integration, RoutingKey, Service};
-use crate::domain::shift_notice::ShiftWatch;
-use crate::domain::subscriber::Subscriber;
-use crate::domain::team::Team;
-use crate::domain::team_channel::TeamChannel;
-use crate::domain::time::Timestamp;
-use crate::domain::token::Token;
-use crate::domain::user::User;
-use crate::domain::webhook::WebhookSubscription;
-use crate::kind::Kind;
+use crate::incident::{Alert, AlertPosition, Incident};
+use crate::maintenance::MaintenanceWindow;
+use crate::policy::EscalationPolicy;
+use crate::rule::{Rule, RuleCount, RuleRef, RuleScope};
+use crate::schedule::absence::Absences;
+use crate::schedule::{Calendar, Feed, ResolvedSchedule, Schedule};
+use crate::service::{Integration, RoutingKey, Service};
+use crate::shift_notice::ShiftWatch;
+use crate::subscriber::Subscriber;
+use crate::team::Team;
+use crate::team_channel::TeamChannel;
+use crate::token::Token;
+use crate::user::User;
+use crate::webhook::WebhookSubscription;
 
 /// All that decisions about incidents depend on.
 #[derive(Clone, PartialEq, Debug, Default)]

@@ -10,15 +10,15 @@ use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::Serialize;
 use serde_json::Value;
 
 use super::state::{State, StoredObject};
-use crate::domain::desired::fold_name;
-use crate::domain::errors::Errors;
-use crate::domain::id::ObjectId;
-use crate::domain::time::Timestamp;
-use crate::kind::Kind;
+use crate::desired::fold_name;
+use crate::errors::Errors;
+use crate::id::ObjectId;
 
 /// A configuration object of one kind.
 pub trait Object: Clone + 'static {
@@ -46,7 +46,7 @@ pub trait Object: Clone + 'static {
 
 /// The rules of an object whose kind has no facts and operations of its own. Unique keys and references are checked for
 /// all such kinds alike.
-pub(in crate::domain) trait ObjectRules: AnyObject {
+pub(crate) trait ObjectRules: AnyObject {
     /// The first format that has its kind.
     fn format(&self) -> u16;
 

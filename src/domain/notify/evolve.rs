@@ -3,15 +3,16 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+
 use super::limits::{FIRST_PAGE_QUIET, REPORT_TIMEOUT};
 use super::queue::{
     RANKS_FORMAT, Rank, end_expired, insert, message_claimed, message_ended, message_failed, remove,
 };
 use super::state::{AwaitedReport, Notification, Page, Progress, State};
 use super::{Fact, NotificationId};
-use crate::domain::incident::{NotifyOutcome, PageId};
-use crate::domain::incidents::fact::{PageContact, PageStep, UserPaged};
-use crate::domain::time::Timestamp;
+use crate::incident::{NotifyOutcome, PageId};
+use crate::incidents::fact::{PageContact, PageStep, UserPaged};
 
 pub fn evolve(state: &mut State, fact: &Fact) {
     match fact {

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::{EnumDiscriminants, EnumString, VariantNames};
 use uuid::Uuid;
 
 use super::NotificationId;
-use crate::domain::id::{ContactMethodId, IncidentNumber, UserId};
-use crate::domain::incident::{CancelReason, NotifyOutcome, PageId};
-use crate::domain::incidents::fact::{PageContact, UserPaged};
-use crate::domain::purpose::Purpose;
-use crate::domain::time::Timestamp;
-use crate::domain::user::Channel;
+use crate::id::{ContactMethodId, IncidentNumber, UserId};
+use crate::incident::{CancelReason, NotifyOutcome, PageId};
+use crate::incidents::fact::{PageContact, UserPaged};
+use crate::purpose::Purpose;
+use crate::user::Channel;
 
 /// A recorded change of a page or its notifications.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, VariantNames, EnumDiscriminants)]
@@ -102,7 +102,7 @@ pub enum Fact {
     },
     /// From now on, entries and snapshots may use this format, which older releases cannot read.
     FormatEnabled {
-        /// See [`crate::domain::format`].
+        /// See [`crate::format`].
         format: u16,
         at: Timestamp,
     },

@@ -7,9 +7,9 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::NotificationId;
-use crate::domain::incident::CancelReason;
-use crate::domain::incidents;
-use crate::domain::user::Channel;
+use crate::incident::CancelReason;
+use crate::incidents;
+use crate::user::Channel;
 
 /// One input. Timers are not inputs: claims that have expired at `now` are decided with every batch.
 #[derive(Clone, PartialEq, Debug)]

@@ -5,15 +5,15 @@
 use std::sync::Arc;
 
 use imbl::OrdSet;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::NotificationId;
 use super::limits::{BUNDLE_WINDOW, CALL_WINDOW, CONTACT_CLAIMS_MAX, HOUR, LIMITED_URGENT_WINDOW};
 use super::state::{Notification, Progress, State, claim_expires_at};
-use crate::domain::id::ContactMethodId;
-use crate::domain::purpose::Purpose;
-use crate::domain::time::Timestamp;
-use crate::domain::user::{Channel, Urgency};
+use crate::id::ContactMethodId;
+use crate::purpose::Purpose;
+use crate::user::{Channel, Urgency};
 
 /// The first format in which notifications have ranks, messages are counted, and delivery reports are awaited.
 pub(super) const RANKS_FORMAT: u16 = 4;

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::NotificationId;
 use super::queue::{ContactQueueId, Hour, RANKS_FORMAT, Rank, insert, set_hour, start_window};
 use super::state::{Counts, Notification, Page, State};
-use crate::domain::id::{ServiceId, UserId};
-use crate::domain::incident::PageId;
-use crate::domain::time::Timestamp;
+use crate::id::{ServiceId, UserId};
+use crate::incident::PageId;
 
 /// A part of the state. The meaning of a name never changes.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::NotificationId;
 use super::limits::{CLOCK_SKEW_MAX, DEDUPLICATED_ANSWER_TIMEOUT, PROVIDER_TIMEOUT_MAX};
 use super::queue::{ContactQueue, ContactQueueId, Rank};
-use crate::domain::id::{ContactMethodId, IncidentNumber, ServiceId, UserId};
-use crate::domain::incident::PageId;
-use crate::domain::incidents::fact::PageContact;
-use crate::domain::purpose::Purpose;
-use crate::domain::time::Timestamp;
-use crate::domain::user::{Channel, Urgency};
+use crate::id::{ContactMethodId, IncidentNumber, ServiceId, UserId};
+use crate::incident::PageId;
+use crate::incidents::fact::PageContact;
+use crate::purpose::Purpose;
+use crate::user::{Channel, Urgency};
 
 /// The state of the notify stage. It does not keep notifications that have ended.
 #[derive(Clone, PartialEq, Debug, Default)]

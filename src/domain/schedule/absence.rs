@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use pd_base::time::Timestamp;
 
 use super::Span;
-use crate::domain::id::UserId;
-use crate::domain::time::Timestamp;
+use crate::id::UserId;
 
 /// Sorts spans, and joins those that touch.
 pub fn merge_spans(mut spans: Vec<Span>) -> Vec<Span> {

@@ -2,7 +2,7 @@
 
 use super::resolved_schedule::{OnCall, ResolvedSchedule};
 use super::{Span, TIME_MAX, TIME_MIN};
-use crate::domain::id::LayerId;
+use crate::id::LayerId;
 
 /// A time in which a layer would serve, but all of its users are absent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::fields::present;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{FeedScope, Restriction, Span};
-use crate::domain::id::{LayerId, TeamId, UserId};
-use crate::domain::time::Timestamp;
-use crate::fields::present;
+use crate::id::{LayerId, TeamId, UserId};
 
 /// Maximum number of absences of a calendar, so that it fits into a journal entry.
 pub const ABSENCES_MAX: usize = 2_000;

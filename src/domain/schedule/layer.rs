@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use jiff::civil::{DateTime, Time};
 use jiff::{SignedDuration, ToSpan as _};
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 
 use super::absence::Absences;
-use super::zone::Zone;
 use super::{Layer, Restriction, Span};
-use crate::domain::id::UserId;
-use crate::domain::time::Timestamp;
+use crate::id::UserId;
 
 const DAY: u64 = 24 * 60 * 60;
 
@@ -167,7 +167,7 @@ fn later(civil: DateTime, seconds: u32) -> DateTime {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::id::{LayerId, ObjectId};
+    use crate::id::{LayerId, ObjectId};
 
     #[test]
     fn overlapping_restrictions_give_spans_that_do_not_overlap() {

@@ -27,19 +27,18 @@ mod layer;
 mod override_timeline;
 mod resolved_schedule;
 #[cfg(test)]
-pub(in crate::domain) mod tests;
-pub mod zone;
+pub(crate) mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::id::{CalendarId, FeedId, LayerId, ObjectId, OverrideId, ScheduleId, UserId};
 use super::incidents::state::State;
 use super::incidents::table::{Object, Table};
-use super::time::Timestamp;
-use crate::kind::Kind;
 
 pub use all_absent::LayerAbsence;
 pub use resolved_schedule::{

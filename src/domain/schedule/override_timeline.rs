@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use pd_base::time::Timestamp;
+
 use super::resolved_schedule::{OnCall, OnCallSource};
 use super::{Override, Span};
-use crate::domain::time::Timestamp;
 
 /// The override that applies from each instant until the next.
 #[derive(Clone, PartialEq, Debug)]

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 use serde::{Deserialize, Serialize};
 
 use super::absence::Absences;
 use super::override_timeline::{OverrideTimeline, on_call};
-use super::zone::Zone;
 use super::{Layer, Override, Schedule, Span, TIME_MAX, TIME_MIN};
-use crate::domain::id::{LayerId, OverrideId, UserId};
-use crate::domain::time::Timestamp;
+use crate::id::{LayerId, OverrideId, UserId};
 
 /// Maximum number of pieces in which the true start or end of a shift is searched.
 const EXTENT_MAX: usize = 200;

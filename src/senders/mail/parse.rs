@@ -6,11 +6,11 @@ use mail_parser::decoders::base64::base64_decode;
 use mail_parser::decoders::charsets::map::charset_decoder;
 use mail_parser::decoders::quoted_printable::quoted_printable_decode;
 use mail_parser::{Address, HeaderName, Message, MessageParser, MessagePart, MimeHeaders as _, PartType};
+use pd_base::details::one_line;
+use pd_base::encoding;
+use pd_domain::event::{NAME_CHARS_MAX, SUMMARY_CHARS_MAX, ellipsis};
 
 use super::{Author, Mail, html};
-use crate::domain::event::{NAME_CHARS_MAX, SUMMARY_CHARS_MAX, ellipsis};
-use crate::encoding;
-use crate::wire::details::one_line;
 
 /// Maximum number of addresses in a header, of texts, and of attachments.
 const LISTED_MAX: usize = 50;

@@ -1,8 +1,8 @@
 //! What a reply to a page says above its quotation.
 
-use crate::domain::answer::Choice;
-use crate::domain::event::ellipsis;
-use crate::domain::id::IncidentNumber;
+use pd_domain::answer::Choice;
+use pd_domain::event::ellipsis;
+use pd_domain::id::IncidentNumber;
 
 /// A longer first line is no command.
 const COMMAND_BYTES_MAX: usize = 200;

@@ -2,17 +2,17 @@
 
 use std::borrow::Cow;
 
+use pd_base::encoding::truncate_middle;
+use pd_base::integration::settings::{
+    self, ExtractorKind, Fallback, FilterMode, MatchMode, Opening, ParserAction, Part, PredicateKind,
+    Settings,
+};
+use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
 use regex::{Regex, RegexBuilder, escape};
 use serde_json::Map;
 
 use super::Mail;
-use crate::domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
-use crate::encoding::truncate_middle;
-use crate::integration::settings::{
-    self, ExtractorKind, Fallback, FilterMode, MatchMode, Opening, ParserAction, Part, PredicateKind,
-    Settings,
-};
-use crate::senders::NewEvent;
+use crate::NewEvent;
 
 /// Maximum length of a mail's text in its event.
 const BODY_CHARS_MAX: usize = 32_000;
@@ -24,7 +24,7 @@ const NESTED_MAX: usize = 8;
 const KEY_NAME: &str = "incident_key";
 
 #[derive(Debug, Default)]
-pub(in crate::senders) struct Rules {
+pub(crate) struct Rules {
     filter: Option<Test>,
     opening: Option<Opening>,
     parsers: Vec<Parser>,
@@ -47,7 +47,7 @@ struct Parser {
 }
 
 impl Rules {
-    pub(in crate::senders) fn new(given: &Settings) -> Result<Self, String> {
+    pub(crate) fn new(given: &Settings) -> Result<Self, String> {
         if let Some(address) =
             given.integration_email.as_ref().filter(|it| it.trim().parse::<lettre::Address>().is_err())
         {
@@ -72,7 +72,7 @@ impl Rules {
         })
     }
 
-    pub(in crate::senders) fn translate(&self, mail: &Mail) -> Result<(NewEvent, bool), &'static str> {
+    pub(crate) fn translate(&self, mail: &Mail) -> Result<(NewEvent, bool), &'static str> {
         if self.filter.as_ref().is_some_and(|filter| !filter.holds(mail)) {
             return Err("it does not pass the filters");
         }

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::*;
-use crate::senders::tests::{file, seeded, translator};
+use crate::tests::{file, seeded, translator};
 
 fn collect(raw: &[u8], piece: usize) -> Vec<u8> {
     let mut kept = Collector::default();

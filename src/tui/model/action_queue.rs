@@ -3,9 +3,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::read::{Reference, names};
-use crate::domain::time::Timestamp;
-use crate::tui::text::{count, span};
+use crate::text::{count, span};
 
 /// Maximum number of incidents that one request may change.
 pub const TARGETS_MAX: usize = 250;

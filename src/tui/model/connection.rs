@@ -1,6 +1,6 @@
 //! State of the connection to the server.
 
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ConnectionState {

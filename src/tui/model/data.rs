@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use pd_base::time::Timestamp;
+use pd_wire::status::Status;
+use pd_wire::stream::Hello;
 use serde_json::Value;
 
 use super::incident::Incident;
 use super::read::{Reference, items, name, non_empty, text, time};
 use super::service_counts::ServiceCounts;
-use crate::domain::time::Timestamp;
-use crate::tui::text::{clean, clean_lines};
-use crate::wire::status::Status;
-use crate::wire::stream::Hello;
+use crate::text::{clean, clean_lines};
 
 /// Maximum number of known incidents; the oldest are dropped.
 pub const INCIDENTS_MAX: usize = 50_000;

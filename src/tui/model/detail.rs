@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use pd_base::details::Details;
+use pd_base::time::Timestamp;
+use serde_json::{Value, json};
+
 use super::data::LogLine;
 use super::read::{items, text, time};
-use crate::domain::time::Timestamp;
-use crate::tui::text::{clean, count};
-use crate::wire::details::Details;
-use serde_json::{Value, json};
+use crate::text::{clean, count};
 
 /// Maximum number of timelines kept; the latest ones stay.
 const KEPT: usize = 64;

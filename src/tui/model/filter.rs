@@ -8,7 +8,7 @@ use nucleo_matcher::{Config, Matcher, Utf32Str};
 use super::incident::{Incident, Label};
 use super::picker::INPUT_MAX;
 use super::read::Reference;
-use crate::tui::text::{clean, variants};
+use crate::text::{clean, variants};
 
 /// A filter, and the text that it was read from.
 #[derive(Clone, Debug, Default)]

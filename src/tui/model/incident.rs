@@ -1,13 +1,13 @@
 //! An incident: its fields, how they are read and shown, and what filters and copies use. A new field needs only this
 //! file.
 
+use pd_base::time::Timestamp;
 use serde_json::Value;
 use strum::{EnumString, IntoStaticStr, VariantArray};
 
 use super::Settings;
 use super::read::{Reference, items, names, non_empty, text, time};
-use crate::domain::time::Timestamp;
-use crate::tui::text::age;
+use crate::text::age;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]

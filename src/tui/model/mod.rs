@@ -15,11 +15,11 @@ pub mod read;
 pub mod service_counts;
 pub mod settings;
 
+use pd_base::time::Timestamp;
+use pd_client::times;
 use strum::{IntoStaticStr, VariantArray};
 
 use super::message::Command;
-use crate::client::times;
-use crate::domain::time::Timestamp;
 
 pub use action_queue::{ActionQueue, IncidentAction, QueuedAction};
 pub use connection::ConnectionState;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use serde_json::Value;
 use strum::VariantArray;
 
 use super::read::{Reference, items, name, text, time};
-use crate::domain::time::Timestamp;
 
 /// Maximum number of schedules whose shifts are loaded.
 pub const SCHEDULES_MAX: usize = 40;

@@ -7,8 +7,8 @@ use super::action_queue::{IncidentAction, Target};
 use super::filter::Filter;
 use super::picker::Picker;
 use super::read::Reference;
-use crate::tui::keys::{Action, Key};
-use crate::tui::theme::ThemeName;
+use crate::keys::{Action, Key};
+use crate::theme::ThemeName;
 
 #[derive(Clone, Debug)]
 pub enum Overlay {

@@ -1,31 +1,31 @@
 //! Lenient reading of API responses: missing values are empty, and control characters are replaced.
 
+use pd_base::time::Timestamp;
 use serde_json::Value;
 
-use crate::domain::time::Timestamp;
-use crate::tui::text::clean;
+use crate::text::clean;
 
 /// A text; empty if it is missing.
-pub(crate) fn text(value: &Value) -> String {
+pub fn text(value: &Value) -> String {
     value.as_str().map(clean).unwrap_or_default()
 }
 
 /// The name of an object, or else its summary.
-pub(crate) fn name(object: &Value) -> String {
+pub fn name(object: &Value) -> String {
     non_empty(&object["name"]).unwrap_or_else(|| text(&object["summary"]))
 }
 
 /// A text; `None` if it is missing or empty.
-pub(crate) fn non_empty(value: &Value) -> Option<String> {
+pub fn non_empty(value: &Value) -> Option<String> {
     value.as_str().filter(|text| !text.is_empty()).map(clean)
 }
 
-pub(crate) fn time(value: &Value) -> Option<Timestamp> {
+pub fn time(value: &Value) -> Option<Timestamp> {
     Timestamp::parse(value.as_str()?)
 }
 
 /// The items of a list; empty if it is not one.
-pub(crate) fn items(value: &Value) -> impl Iterator<Item = &Value> {
+pub fn items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
@@ -48,6 +48,6 @@ impl Reference {
 }
 
 /// `ann, bob`
-pub(crate) fn names(all: &[Reference]) -> String {
+pub fn names(all: &[Reference]) -> String {
     all.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(", ")
 }

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use pd_base::time::Timestamp;
+
 use super::incident::{Incident, Status};
-use crate::domain::time::Timestamp;
 
 /// The open incidents of a service.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use jiff::tz::TimeZone;
+use pd_base::time::Timestamp;
 use ratatui::style::Color;
 
-use crate::domain::time::Timestamp;
-use crate::tui::keys::Keymap;
-use crate::tui::theme::{Theme, ThemeName};
+use crate::keys::Keymap;
+use crate::theme::{Theme, ThemeName};
 
 #[derive(Clone, Debug)]
 pub struct Settings {

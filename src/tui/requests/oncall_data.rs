@@ -2,24 +2,24 @@
 
 use std::time::Duration;
 
+use pd_base::backoff::Backoff;
+use pd_base::ids::SharedIds;
+use pd_client::{Client, Error, Request, pages};
 use serde_json::Value;
 
-use crate::backoff::Backoff;
-use crate::client::{Client, Error, Request, pages};
-use crate::ids::SharedIds;
-use crate::tui::message::Message;
-use crate::tui::model::oncall_data::{
+use crate::message::Message;
+use crate::model::oncall_data::{
     OnCallResponse, POLICIES_MAX, Policy, SCHEDULES_MAX, Schedule, ScheduleResult, TimeRange,
 };
-use crate::tui::model::read::{Reference, text};
-use crate::tui::text::clean;
+use crate::model::read::{Reference, text};
+use crate::text::clean;
 
 /// Pauses before another attempt.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(60));
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// Loads the data; `tries` attempts have failed.
-pub(in crate::tui) async fn load_oncall_data(
+pub(crate) async fn load_oncall_data(
     client: Client,
     ids: SharedIds,
     window: TimeRange,

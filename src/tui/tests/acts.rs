@@ -1,10 +1,10 @@
 //! Actions: sent at once, confirmed when they affect many incidents, undone, refused when read-only.
 
 use super::*;
-use crate::tui::message::Outcome;
-use crate::tui::model::action_queue::IncidentAction;
-use crate::tui::model::overlay::Assignee;
-use crate::tui::model::read::Reference;
+use crate::message::Outcome;
+use crate::model::action_queue::IncidentAction;
+use crate::model::overlay::Assignee;
+use crate::model::read::Reference;
 
 fn numbers(act: &QueuedAction) -> Vec<u64> {
     act.targets.iter().map(|it| it.number).collect()

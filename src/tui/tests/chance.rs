@@ -6,7 +6,7 @@ use crossterm::event::{MouseButton, MouseEvent, MouseEventKind};
 use proptest::prelude::*;
 
 use super::*;
-use crate::tui::message::Outcome;
+use crate::message::Outcome;
 
 /// A random input.
 #[derive(Clone, Debug)]
@@ -140,11 +140,11 @@ fn holds(world: &World) {
         counted.count(incident, 1);
     }
     assert_eq!(counted.counts, data.counts);
-    let height = usize::from(crate::tui::view::layout::of(&world.model).rows());
+    let height = usize::from(crate::view::layout::of(&world.model).rows());
     if height > 0 {
         assert!(list.at >= list.offset && list.at < list.offset + height || list.rows.is_empty());
     }
-    assert!(world.model.actions.queue.len() <= crate::tui::model::action_queue::WAITING_MAX);
+    assert!(world.model.actions.queue.len() <= crate::model::action_queue::WAITING_MAX);
 }
 
 proptest! {

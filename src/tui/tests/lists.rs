@@ -1,7 +1,7 @@
 //! The list: order, cursor, filters, selection, freezing.
 
 use super::*;
-use crate::tui::model::Screen;
+use crate::model::Screen;
 
 #[test]
 fn what_needs_somebody_is_first_and_the_cursor_stays_on_its_incident() {
@@ -193,9 +193,9 @@ fn what_is_known_is_bounded() {
         world.change(Change::LogEntry(entry(number, 1, "trigger", "x", 1)));
         world.change(Change::LogEntry(entry(number, 2, "resolve", "x", 1)));
     }
-    assert_eq!(world.model.data.incidents.len(), crate::tui::model::data::RESOLVED_MAX);
-    assert_eq!(world.model.data.resolved.len(), crate::tui::model::data::RESOLVED_MAX);
-    assert_eq!(world.model.data.log.len(), crate::tui::model::data::LOG_MAX);
+    assert_eq!(world.model.data.incidents.len(), crate::model::data::RESOLVED_MAX);
+    assert_eq!(world.model.data.resolved.len(), crate::model::data::RESOLVED_MAX);
+    assert_eq!(world.model.data.log.len(), crate::model::data::LOG_MAX);
 }
 
 #[test]
@@ -217,7 +217,7 @@ fn the_palette_finds_screens_and_acts() {
     world.press(":acknowledge<enter>");
     assert_eq!(world.acts().len(), 1);
     world.press(":theme mono<enter>");
-    assert_eq!(world.model.settings.theme.name, crate::tui::theme::ThemeName::Mono);
+    assert_eq!(world.model.settings.theme.name, crate::theme::ThemeName::Mono);
     world.press(":xyzzy<enter>");
     world.sees("nothing is called `xyzzy`");
     let mut world = World::new(80, 24);

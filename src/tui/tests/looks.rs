@@ -3,9 +3,9 @@
 use ratatui::style::{Color, Modifier};
 
 use super::*;
-use crate::tui::model::StoryLine;
-use crate::tui::model::detail::Alert;
-use crate::tui::theme::{Theme, ThemeName};
+use crate::model::StoryLine;
+use crate::model::detail::Alert;
+use crate::theme::{Theme, ThemeName};
 
 fn with_timeline(width: u16, height: u16) -> World {
     let mut world = World::new(width, height);
@@ -132,7 +132,7 @@ fn help_and_palette_and_choices() {
 fn the_help_is_the_table() {
     let mut world = World::new(100, 100);
     world.press("?");
-    for action in crate::tui::keys::Action::ALL {
+    for action in crate::keys::Action::ALL {
         world.sees(action.binding().help);
     }
 }
@@ -241,9 +241,9 @@ fn themes_say_the_same_in_their_colours_and_never_by_colour_alone() {
 #[test]
 fn remapped_keys_are_in_the_footer_and_in_the_help() {
     let mut world = World::new(100, 60);
-    let key = crate::tui::keys::Key::parse("x").unwrap();
-    let remapped = std::collections::BTreeMap::from([(crate::tui::keys::Action::Acknowledge, vec![key])]);
-    world.model.settings.keymap = crate::tui::keys::Keymap::with(&remapped).unwrap();
+    let key = crate::keys::Key::parse("x").unwrap();
+    let remapped = std::collections::BTreeMap::from([(crate::keys::Action::Acknowledge, vec![key])]);
+    world.model.settings.keymap = crate::keys::Keymap::with(&remapped).unwrap();
     world.sees("x ack");
     world.press("a");
     assert!(world.acts().is_empty());

@@ -9,20 +9,19 @@ mod offline;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use jiff::tz::TimeZone;
+use pd_base::time::Timestamp;
+use pd_wire::stream::{Change, Hello};
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
-use ratatui::buffer::{Buffer, Cell};
+use ratatui::buffer::Buffer;
 use serde_json::{Value, json};
 
-use super::ansi::cells;
-use super::keys::Key;
 use super::message::{Command, Message};
 use super::model::data::LogLine;
 use super::model::{Model, QueuedAction, Settings};
+pub(crate) use super::testing::{row, script};
 use super::update::update;
 use super::view::view;
-use crate::domain::time::Timestamp;
-use crate::wire::stream::{Change, Hello};
 
 /// 2026-01-05T12:01:00Z
 const NOW: Timestamp = Timestamp::from_millis(1_767_614_460_000);
@@ -130,32 +129,8 @@ pub(super) fn draw(model: &Model) -> Buffer {
     terminal.backend().buffer().clone()
 }
 
-/// The text of a row, without trailing spaces.
-pub(crate) fn row(buffer: &Buffer, y: u16) -> String {
-    cells(buffer, y).map(Cell::symbol).collect::<String>().trim_end().to_owned()
-}
-
 fn shown(buffer: &Buffer) -> String {
     (0..buffer.area.height).map(|y| row(buffer, y)).collect::<Vec<_>>().join("\n")
-}
-
-/// The events of keys: letters, and names in `<…>`.
-pub(crate) fn script(keys: &str) -> Vec<KeyEvent> {
-    let mut rest = keys;
-    let mut events = Vec::new();
-    while let Some(c) = rest.chars().next() {
-        let named = rest.strip_prefix('<').and_then(|rest| rest.split_once('>'));
-        let (code, ctrl, after) = match named {
-            Some((name, after)) => {
-                let key = Key::parse(name).unwrap();
-                (key.code, key.ctrl, after)
-            }
-            None => (KeyCode::Char(c), false, &rest[c.len_utf8()..]),
-        };
-        events.push(KeyEvent::new(code, if ctrl { KeyModifiers::CONTROL } else { KeyModifiers::NONE }));
-        rest = after;
-    }
-    events
 }
 
 /// An incident that is `age` minutes old.

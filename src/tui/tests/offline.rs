@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use super::*;
-use crate::tui::message::Outcome;
-use crate::tui::model::ConnectionState;
 use ratatui::style::Modifier;
+
+use super::*;
+use crate::message::Outcome;
+use crate::model::ConnectionState;
 
 fn lose(world: &mut World) {
     let reason = "cannot reach http://a: connection refused".to_owned();
@@ -101,7 +102,7 @@ fn the_queue_is_bounded() {
     for _ in 0..150 {
         world.press("ee");
     }
-    assert_eq!(world.model.actions.queue.len(), crate::tui::model::action_queue::WAITING_MAX);
+    assert_eq!(world.model.actions.queue.len(), crate::model::action_queue::WAITING_MAX);
     world.sees("100 actions are queued already: nothing was added");
 }
 

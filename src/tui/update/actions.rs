@@ -1,12 +1,12 @@
 //! Actions: requested, confirmed when necessary, queued, answered, undone.
 
-use crate::tui::keys::Key;
-use crate::tui::message::{Command, Outcome};
-use crate::tui::model::action_queue::{IncidentAction, Target, WAITING_MAX, describe_targets};
-use crate::tui::model::picker::Picker;
-use crate::tui::model::read::names;
-use crate::tui::model::{ConnectionState, Incident, Model, Overlay, Screen, Status};
-use crate::tui::text::clean;
+use crate::keys::Key;
+use crate::message::{Command, Outcome};
+use crate::model::action_queue::{IncidentAction, Target, WAITING_MAX, describe_targets};
+use crate::model::picker::Picker;
+use crate::model::read::names;
+use crate::model::{ConnectionState, Incident, Model, Overlay, Screen, Status};
+use crate::text::clean;
 
 /// The incidents that an action applies to; shows a message with the reason if there are none.
 fn targets(model: &mut Model, fits: impl Fn(&Incident) -> bool, otherwise: &str) -> Option<Vec<Target>> {
@@ -179,7 +179,7 @@ pub(super) fn handle_result(model: &mut Model, ticket: u64, outcome: Outcome) {
         Outcome::Done(said) => {
             let Some(act) = model.actions.complete(ticket) else { return };
             let undo = if act.action.can_be_undone() {
-                let key = model.settings.keymap.first(crate::tui::keys::Action::Undo);
+                let key = model.settings.keymap.first(crate::keys::Action::Undo);
                 key.map(|key| format!(" ({key} undoes it)")).unwrap_or_default()
             } else {
                 String::new()

@@ -1,9 +1,9 @@
 //! Details of an incident, its web page, and copies of its identifiers.
 
-use crate::tui::message::Command;
-use crate::tui::model::detail::{Detail, Loaded};
-use crate::tui::model::picker::Picker;
-use crate::tui::model::{Model, Overlay, Screen};
+use crate::message::Command;
+use crate::model::detail::{Detail, Loaded};
+use crate::model::picker::Picker;
+use crate::model::{Model, Overlay, Screen};
 
 /// Shows the details of the incident under the cursor.
 pub(super) fn detail(model: &mut Model, commands: &mut Vec<Command>) {

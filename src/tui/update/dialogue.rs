@@ -4,13 +4,13 @@ use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use tui_input::Input;
 
 use super::{actions, browse, filter, palette};
-use crate::tui::keys::{Action, Key};
-use crate::tui::message::Command;
-use crate::tui::model::action_queue::IncidentAction;
-use crate::tui::model::overlay::Assignee;
-use crate::tui::model::picker::{self, Picker};
-use crate::tui::model::{Model, Overlay};
-use crate::tui::text::{clean, span};
+use crate::keys::{Action, Key};
+use crate::message::Command;
+use crate::model::action_queue::IncidentAction;
+use crate::model::overlay::Assignee;
+use crate::model::picker::{self, Picker};
+use crate::model::{Model, Overlay};
+use crate::text::{clean, span};
 
 /// Maximum duration of a snooze in seconds.
 const SNOOZE_MAX: u64 = 7 * 86_400;
@@ -118,7 +118,7 @@ fn stays(
 /// The typed duration, or else the selected one.
 fn duration(picker: &Picker<u64>) -> Option<u64> {
     let typed = picker.input.value().trim();
-    let seconds = match crate::config::duration(typed) {
+    let seconds = match pd_base::config::duration(typed) {
         Ok(typed) => typed.as_secs(),
         Err(_) => picker.current()?.1,
     };
@@ -134,7 +134,7 @@ pub(super) fn durations() -> Picker<u64> {
 
 /// Scrolls the help; any other key closes it, and does nothing else.
 fn scroll_help(model: &Model, offset: &mut usize, action: Option<Action>) -> bool {
-    let last = crate::tui::view::help::lines(model).len().saturating_sub(1);
+    let last = crate::view::help::lines(model).len().saturating_sub(1);
     let page = usize::from(model.height / 2).max(1);
     let to = match action {
         Some(Action::Down) => *offset + 1,

@@ -3,8 +3,8 @@
 use crossterm::event::{KeyCode, KeyEvent};
 use tui_input::Input;
 
-use crate::tui::model::picker::edit;
-use crate::tui::model::{Filter, Model, Overlay};
+use crate::model::picker::edit;
+use crate::model::{Filter, Model, Overlay};
 
 pub(super) fn open(model: &mut Model) {
     model.detail = None;

@@ -1,17 +1,16 @@
 //! Keys while no dialogue is open.
 
 use crossterm::event::{KeyEvent, KeyEventKind};
-
 use strum::VariantArray;
 
 use super::moves::{self, Move};
 use super::{actions, browse, dialogue, filter, palette, screens};
-use crate::tui::keys::{Action, Key};
-use crate::tui::message::Command;
-use crate::tui::model::action_queue::IncidentAction;
-use crate::tui::model::{ConnectionState, Focus, List, Model, Overlay, Screen};
-use crate::tui::text::count;
-use crate::tui::theme::{Theme, ThemeName};
+use crate::keys::{Action, Key};
+use crate::message::Command;
+use crate::model::action_queue::IncidentAction;
+use crate::model::{ConnectionState, Focus, List, Model, Overlay, Screen};
+use crate::text::count;
+use crate::theme::{Theme, ThemeName};
 
 pub(super) fn press(model: &mut Model, event: &KeyEvent, commands: &mut Vec<Command>) {
     if event.kind == KeyEventKind::Release {

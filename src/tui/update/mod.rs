@@ -11,11 +11,12 @@ mod palette;
 mod screens;
 mod stream;
 
+use std::time::Duration;
+
 use super::message::{Command, Message};
 use super::model::detail::Loaded;
 use super::model::{ConnectionState, Model, Screen};
 use super::view::layout;
-use std::time::Duration;
 
 /// How long notices are shown.
 const NOTICE_DURATION: Duration = Duration::from_secs(8);
@@ -80,7 +81,7 @@ fn send(model: &mut Model, commands: &mut Vec<Command>) {
     }
 }
 
-fn tick(model: &mut Model, now: crate::domain::time::Timestamp) {
+fn tick(model: &mut Model, now: pd_base::time::Timestamp) {
     model.now = now;
     let over = |notice: &super::model::Notice| {
         now.since(notice.at) > if notice.is_error { ERROR_DURATION } else { NOTICE_DURATION }

@@ -4,8 +4,8 @@ use crossterm::event::{MouseButton, MouseEvent, MouseEventKind};
 use ratatui::layout::Position;
 
 use super::moves::{self, Move};
-use crate::tui::model::{Focus, Model, Screen};
-use crate::tui::view::layout;
+use crate::model::{Focus, Model, Screen};
+use crate::view::layout;
 
 pub(super) fn event(model: &mut Model, event: MouseEvent) {
     if model.overlay.is_some() {
@@ -27,7 +27,7 @@ fn click(model: &mut Model, event: MouseEvent) {
         return;
     }
     let (area, offset, rows) = match model.pane() {
-        Some(pane) => (layout.pane_area(), pane.offset, crate::tui::view::rows(model)),
+        Some(pane) => (layout.pane_area(), pane.offset, crate::view::rows(model)),
         None => (layout.list_area(), model.list.offset, model.list.rows.len()),
     };
     let row = offset + usize::from(event.row.saturating_sub(area.y));

@@ -1,7 +1,7 @@
 //! Moves the cursor, or scrolls.
 
-use crate::tui::model::{Focus, Model, Screen};
-use crate::tui::view::{self, layout};
+use crate::model::{Focus, Model, Screen};
+use crate::view::{self, layout};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Move {

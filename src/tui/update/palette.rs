@@ -1,12 +1,12 @@
 //! The palette: runs every action, and opens every screen, by name.
 
 use super::keyboard;
-use crate::tui::keys::{Action, Group};
-use crate::tui::message::Command;
-use crate::tui::model::overlay::PaletteEntry;
-use crate::tui::model::picker::Picker;
-use crate::tui::model::{Model, Overlay, Screen};
-use crate::tui::theme::ThemeName;
+use crate::keys::{Action, Group};
+use crate::message::Command;
+use crate::model::overlay::PaletteEntry;
+use crate::model::picker::Picker;
+use crate::model::{Model, Overlay, Screen};
+use crate::theme::ThemeName;
 
 pub(super) fn open(model: &mut Model) {
     model.overlay = Some(Overlay::Palette(Picker::new(lines(model))));
@@ -51,7 +51,7 @@ pub(super) fn run_selected(model: &mut Model, picker: &Picker<PaletteEntry>, com
             keyboard::exit(model, Command::SwitchContext(name), commands)
         }
         None => {
-            let typed = crate::tui::text::clean(picker.input.value());
+            let typed = crate::text::clean(picker.input.value());
             model.show_error(format!("nothing is called `{typed}`"));
         }
     }

@@ -1,12 +1,12 @@
 //! Keys of the other screens, and the data that these screens load.
 
 use super::{browse, filter, keyboard};
-use crate::tui::keys::Action;
-use crate::tui::message::Command;
-use crate::tui::model::pane::Frozen;
-use crate::tui::model::read::Reference;
-use crate::tui::model::{ConnectionState, Filter, Focus, Model, Screen};
-use crate::tui::view::{self, layout, notifications, oncall, services};
+use crate::keys::Action;
+use crate::message::Command;
+use crate::model::pane::Frozen;
+use crate::model::read::Reference;
+use crate::model::{ConnectionState, Filter, Focus, Model, Screen};
+use crate::view::{self, layout, notifications, oncall, services};
 
 /// Performs an action that has its own meaning on the current screen; `false`: it has none.
 pub(super) fn perform(model: &mut Model, action: Action, commands: &mut Vec<Command>) -> bool {

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use pd_wire::stream::{Change, Hello};
 use serde_json::Value;
 
-use crate::tui::model::data::{INCIDENTS_MAX, LOG_MAX, LogLine, MINUTES, OnCallEntry, RESOLVED_MAX, Service};
-use crate::tui::model::{ConnectionState, Incident, Model, Status};
-use crate::wire::stream::{Change, Hello};
+use crate::model::data::{INCIDENTS_MAX, LOG_MAX, LogLine, MINUTES, OnCallEntry, RESOLVED_MAX, Service};
+use crate::model::{ConnectionState, Incident, Model, Status};
 
 pub(super) fn change(model: &mut Model, change: Change) {
     model.data.as_of = Some(model.now);
@@ -52,7 +52,7 @@ pub(super) fn set_disconnected(model: &mut Model, reason: String, retry_in: Dura
     model.connection = ConnectionState::Offline {
         since,
         retry_at: model.now.plus(retry_in),
-        reason: crate::tui::text::clean(&reason),
+        reason: crate::text::clean(&reason),
     };
 }
 

@@ -7,9 +7,9 @@ use ratatui::layout::Rect;
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
-use crate::tui::model::{Model, Settings, Status};
-use crate::tui::text::{cut, width, wrap};
-use crate::tui::theme::Theme;
+use crate::model::{Model, Settings, Status};
+use crate::text::{cut, width, wrap};
+use crate::theme::Theme;
 
 /// Draws a line on a row of an area, cut to its width.
 pub(super) fn put(buffer: &mut Buffer, area: Rect, row: u16, line: &Line<'_>) {

@@ -6,9 +6,9 @@ use ratatui::text::{Line, Span};
 
 use super::cells::{indented, link, put, rule, status, status_style, urgency};
 use super::timeline;
-use crate::tui::model::Model;
-use crate::tui::model::detail::{Alert, Loaded};
-use crate::tui::text::{age, count, paragraphs, wrap};
+use crate::model::Model;
+use crate::model::detail::{Alert, Loaded};
+use crate::text::{age, count, paragraphs, wrap};
 
 pub fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
     let width = usize::from(width);

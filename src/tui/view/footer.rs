@@ -7,9 +7,9 @@ use tui_input::Input;
 
 use super::cells::{put, put_right};
 use super::layout::{Layout, SizeClass};
-use crate::tui::keys::{Action, Group};
-use crate::tui::model::{Model, Overlay, Screen};
-use crate::tui::text::{count, cut, width};
+use crate::keys::{Action, Group};
+use crate::model::{Model, Overlay, Screen};
+use crate::text::{count, cut, width};
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let small = layout.class == SizeClass::Small;
@@ -163,7 +163,7 @@ fn actions(model: &Model) -> Vec<(String, String)> {
     };
     let mut pairs: Vec<_> = Action::ALL.iter().filter_map(pair).collect();
     if model.detail.is_none() {
-        pairs.splice(0..0, crate::tui::screen_keys::footer(model.screen, &model.settings.keymap));
+        pairs.splice(0..0, crate::screen_keys::footer(model.screen, &model.settings.keymap));
     }
     if model.detail.is_some() || model.screen != Screen::Incidents {
         pairs.insert(0, ("esc".to_owned(), "back".to_owned()));

@@ -6,9 +6,9 @@ use ratatui::text::{Line, Span};
 
 use super::cells::{put, put_right, status_glyph, status_style};
 use super::layout::{Layout, SizeClass};
-use crate::tui::keys::{Action, Group};
-use crate::tui::model::{ConnectionState, Model, Screen, Status};
-use crate::tui::text::{clean, count, cut, stopwatch};
+use crate::keys::{Action, Group};
+use crate::model::{ConnectionState, Model, Screen, Status};
+use crate::text::{clean, count, cut, stopwatch};
 
 /// Minimum width for showing the names of the screens.
 const TABS: u16 = 120;
@@ -35,8 +35,8 @@ pub(super) fn banners(model: &Model) -> Vec<String> {
 
 fn offline(
     model: &Model,
-    since: crate::domain::time::Timestamp,
-    retry_at: crate::domain::time::Timestamp,
+    since: pd_base::time::Timestamp,
+    retry_at: pd_base::time::Timestamp,
     reason: &str,
 ) -> String {
     let away = stopwatch(model.now.since(since).as_secs());

@@ -2,8 +2,8 @@
 
 use ratatui::text::{Line, Span};
 
-use crate::tui::keys::{self, HelpLine};
-use crate::tui::model::Model;
+use crate::keys::{self, HelpLine};
+use crate::model::Model;
 
 pub fn lines(model: &Model) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;

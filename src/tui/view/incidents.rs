@@ -7,8 +7,8 @@ use ratatui::text::{Line, Span};
 
 use super::cells::{link, put, spinner, status, urgency};
 use super::layout::Layout;
-use crate::tui::model::{ConnectionState, Focus, Incident, Model};
-use crate::tui::text::{age, fit, fit_right, width as text_width};
+use crate::model::{ConnectionState, Focus, Incident, Model};
+use crate::text::{age, fit, fit_right, width as text_width};
 
 /// Widths of the columns; those of width 0 are left out.
 struct Columns {

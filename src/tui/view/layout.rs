@@ -3,7 +3,7 @@
 use ratatui::layout::Rect;
 
 use super::header;
-use crate::tui::model::{Expanded, Focus, Model, Screen};
+use crate::model::{Expanded, Focus, Model, Screen};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SizeClass {

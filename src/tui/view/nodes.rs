@@ -1,15 +1,15 @@
 //! The processes of the installation, their stages, stores and jobs; problems come first.
 
+use pd_base::time::Timestamp;
+use pd_wire::status::{Job, OVERDUE_SECONDS, Process, Stage, Status, Store};
 use ratatui::Frame;
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
 use super::layout::Layout;
 use super::rows::{self, Cells};
-use crate::domain::time::Timestamp;
-use crate::tui::model::Model;
-use crate::tui::text::{age, clean, count, cut, fine_span, width, wrap};
-use crate::wire::status::{Job, OVERDUE_SECONDS, Process, Stage, Status, Store};
+use crate::model::Model;
+use crate::text::{age, clean, count, cut, fine_span, width, wrap};
 
 mod problems;
 

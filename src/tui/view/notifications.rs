@@ -6,9 +6,9 @@ use ratatui::text::Line;
 
 use super::layout::Layout;
 use super::rows::{self, Cells};
-use crate::tui::model::Model;
-use crate::tui::model::data::LogLine;
-use crate::tui::text::{count, width as text_width};
+use crate::model::Model;
+use crate::model::data::LogLine;
+use crate::text::{count, width as text_width};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Outcome {

@@ -8,8 +8,8 @@ use ratatui::text::{Line, Span};
 
 use super::cells::{pane, put};
 use super::layout::Layout;
-use crate::tui::model::Model;
-use crate::tui::text::{cut, width};
+use crate::model::Model;
+use crate::text::{cut, width};
 
 mod bars;
 mod chart;

@@ -9,11 +9,11 @@ use ratatui::widgets::{Block, BorderType, Clear, Widget as _};
 use super::cells::{put, put_lines};
 use super::help;
 use super::layout::Layout;
-use crate::tui::model::action_queue::describe_targets;
-use crate::tui::model::overlay::Assignee;
-use crate::tui::model::picker::Picker;
-use crate::tui::model::{Model, Overlay};
-use crate::tui::text::{fit, width};
+use crate::model::action_queue::describe_targets;
+use crate::model::overlay::Assignee;
+use crate::model::picker::Picker;
+use crate::model::{Model, Overlay};
+use crate::text::{fit, width};
 
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     match &model.overlay {
@@ -66,7 +66,7 @@ fn above(area: Rect, width: u16, height: usize) -> Rect {
 fn boxed(model: &Model, frame: &mut Frame<'_>, area: Rect, title: &str) -> Rect {
     let theme = &model.settings.theme;
     let kind = if model.settings.icons { BorderType::Rounded } else { BorderType::Plain };
-    let title = crate::tui::text::cut(title, usize::from(area.width.saturating_sub(4)));
+    let title = crate::text::cut(title, usize::from(area.width.saturating_sub(4)));
     let block = Block::bordered()
         .border_type(kind)
         .border_style(theme.rule)

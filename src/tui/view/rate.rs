@@ -1,5 +1,6 @@
 //! Number of events per minute, and of incidents that they opened.
 
+use pd_base::time::Timestamp;
 use ratatui::Frame;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -9,10 +10,9 @@ use super::cells::{explain, put, status_style};
 use super::layout::Layout;
 use super::rows::{cell, eighths};
 use super::services::minutes_ago;
-use crate::domain::time::Timestamp;
-use crate::tui::model::data::MINUTES;
-use crate::tui::model::{Model, Status};
-use crate::tui::text::{fit_right, width};
+use crate::model::data::MINUTES;
+use crate::model::{Model, Status};
+use crate::text::{fit_right, width};
 
 const EMPTY: &str = "not known yet: the server says how many events it takes when it is connected";
 
@@ -223,7 +223,7 @@ fn opened_incidents(model: &Model, buffer: &mut Buffer, area: Rect, scale: Scale
     }
     let all: usize = bins.iter().map(|(number, _)| number).sum();
     let known = if area.width < 58 { "" } else { ", of those that are known here" };
-    let text = format!("{} opened{known}", crate::tui::text::count(all, "incident"));
+    let text = format!("{} opened{known}", crate::text::count(all, "incident"));
     let indent = " ".repeat(usize::from(scale.label));
     put(buffer, area, 1, &Line::from(Span::styled(format!("{indent}{text}"), theme.faint)));
 }

@@ -8,8 +8,8 @@ use ratatui::text::{Line, Span};
 
 use super::cells::{explain, put};
 use super::layout::Layout;
-use crate::tui::model::Model;
-use crate::tui::text::{fit, fit_right};
+use crate::model::Model;
+use crate::text::{fit, fit_right};
 
 /// Width of the cursor's mark.
 pub(super) const MARK: u16 = 2;

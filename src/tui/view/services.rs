@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use pd_base::time::Timestamp;
 use ratatui::Frame;
 use ratatui::style::Style;
 use ratatui::text::Span;
 
 use super::layout::Layout;
 use super::rows::{self, Cells, cell};
-use crate::domain::time::Timestamp;
-use crate::tui::model::data::Service;
-use crate::tui::model::read::names;
-use crate::tui::model::{Model, Status};
-use crate::tui::text::{age, count, width as text_width};
+use crate::model::data::Service;
+use crate::model::read::names;
+use crate::model::{Model, Status};
+use crate::text::{age, count, width as text_width};
 
 const EMPTY: &str = "no services: write them into a file and `pd apply -f FILE`; docs/as-code.md shows one";
 

@@ -5,8 +5,8 @@ use ratatui::layout::Rect;
 use ratatui::text::Line;
 
 use super::cells::{indented, pane, put_lines};
-use crate::tui::model::Model;
-use crate::tui::text::wrap;
+use crate::model::Model;
+use crate::text::wrap;
 
 /// Preferred height at a width; 0 without a story.
 pub(super) fn rows(model: &Model, width: u16) -> usize {

@@ -6,11 +6,11 @@ use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
 use super::cells::{indented, pane, put_lines};
-use crate::tui::model::data::LogLine;
-use crate::tui::model::detail::Loaded;
-use crate::tui::model::{Focus, Model};
-use crate::tui::text::paragraphs;
-use crate::tui::theme::Theme;
+use crate::model::data::LogLine;
+use crate::model::detail::Loaded;
+use crate::model::{Focus, Model};
+use crate::text::paragraphs;
+use crate::theme::Theme;
 
 /// All lines, wrapped to a width.
 pub fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {

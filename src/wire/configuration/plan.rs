@@ -33,7 +33,7 @@ pub struct Plan {
     pub notes: Vec<String>,
 }
 
-crate::wire::rest::envelope::named! {
+crate::rest::envelope::named! {
     Plan: "plan", "plans";
     Configuration: "configuration", "configurations";
 }

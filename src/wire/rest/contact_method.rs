@@ -2,11 +2,11 @@
 
 use std::fmt;
 
+use pd_base::fields::present;
 use serde::{Deserialize, Deserializer, Serialize, de};
 
 use super::envelope::named;
 use super::reference::{Reference, headed};
-use crate::fields::present;
 
 /// A contact method. Its type is PagerDuty's (`email_contact_method`, …) or an addition of `pd`, such as
 /// `webhook_contact_method`, whose address is the URL.

@@ -18,13 +18,13 @@ pub trait Named {
 /// Implements [`Named`] for these types: for those of a kind of objects by its names.
 macro_rules! named {
     (Kind::$kind:ident: $($type:ty),+;) => {$(
-        impl $crate::wire::rest::envelope::Named for $type {
-            const ONE: &'static str = $crate::kind::Kind::$kind.names().singular;
-            const MANY: &'static str = $crate::kind::Kind::$kind.names().plural;
+        impl $crate::rest::envelope::Named for $type {
+            const ONE: &'static str = pd_base::kind::Kind::$kind.names().singular;
+            const MANY: &'static str = pd_base::kind::Kind::$kind.names().plural;
         }
     )+};
     ($($type:ty: $one:literal, $many:literal;)+) => {$(
-        impl $crate::wire::rest::envelope::Named for $type {
+        impl $crate::rest::envelope::Named for $type {
             const ONE: &'static str = $one;
             const MANY: &'static str = $many;
         }

@@ -1,5 +1,6 @@
 //! Escalation policies: whom to page, and whom next.
 
+use pd_base::fields::present;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
@@ -7,7 +8,6 @@ use super::reference::{Linked, Reference, ReferenceInput, headed};
 use super::schedule::Schedule;
 use super::service::Service;
 use super::user::User;
-use crate::fields::present;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct EscalationPolicy {

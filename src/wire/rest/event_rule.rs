@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use pd_base::fields::is_default;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::envelope::named;
 use super::incident::{Hold, Urgency};
 use super::reference::{Reference, ReferenceInput};
-use crate::fields::is_default;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -1,10 +1,10 @@
 //! An addition of `pd`: heartbeats.
 
+use pd_base::fields::present;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::{Reference, ReferenceInput, headed};
-use crate::fields::present;
 
 /// A program that is expected to ping regularly.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! Incidents.
 
+use pd_base::fields::present;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
@@ -10,7 +11,6 @@ use super::reference::{Linked, Reference, ReferenceInput, headed};
 use super::responder::{Responder, ResponderRequest};
 use super::service::Service;
 use super::user::User;
-use crate::fields::present;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

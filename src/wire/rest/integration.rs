@@ -1,10 +1,10 @@
 //! Integrations of a service: where its events come in.
 
+use pd_base::integration::settings::Settings;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::{Reference, ReferenceInput, headed};
-use crate::integration::settings::Settings;
 
 /// Its key is the `routing_key` of events.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

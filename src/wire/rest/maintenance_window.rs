@@ -1,10 +1,10 @@
 //! Maintenance windows; the condition and the recurrence are additions of `pd`.
 
+use pd_base::fields::present;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::{Reference, ReferenceInput, headed};
-use crate::fields::present;
 
 /// A period in which events are recorded and nobody is paged.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

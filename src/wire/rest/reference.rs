@@ -1,8 +1,7 @@
 //! References between objects, and objects that are embedded in place of references.
 
+use pd_base::kind::Kind;
 use serde::{Deserialize, Serialize};
-
-use crate::kind::Kind;
 
 /// The fields that every object begins with. On their own they are a reference, whose type ends in `_reference`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -39,8 +38,8 @@ impl<T: AsRef<Reference>> Linked<T> {
 /// Lets [`Linked::reference`] see the head of an object.
 macro_rules! headed {
     ($($type:ty),+ $(,)?) => {$(
-        impl AsRef<$crate::wire::rest::reference::Reference> for $type {
-            fn as_ref(&self) -> &$crate::wire::rest::reference::Reference { &self.head }
+        impl AsRef<$crate::rest::reference::Reference> for $type {
+            fn as_ref(&self) -> &$crate::rest::reference::Reference { &self.head }
         }
     )+};
 }

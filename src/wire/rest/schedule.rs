@@ -1,11 +1,11 @@
 //! Schedules, their layers and overrides.
 
+use pd_base::fields::present;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::escalation_policy::EscalationPolicy;
 use super::reference::{Linked, Reference, ReferenceInput, headed};
-use crate::fields::present;
 
 /// Layers and rendered entries are only in responses about one schedule.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! Services.
 
+use pd_base::fields::present;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -8,7 +9,6 @@ use super::escalation_policy::EscalationPolicy;
 use super::incident::Urgency;
 use super::integration::Integration;
 use super::reference::{Linked, Reference, ReferenceInput, headed};
-use crate::fields::present;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Service {

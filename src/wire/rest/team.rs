@@ -1,10 +1,10 @@
 //! Teams and their members.
 
+use pd_base::fields::present;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::{Reference, headed};
-use crate::fields::present;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Team {

@@ -1,5 +1,6 @@
 //! Users.
 
+use pd_base::fields::present;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
@@ -7,7 +8,6 @@ use super::contact_method::ContactMethod;
 use super::envelope::named;
 use super::notification_rule::{HandoffRule, NotificationRule, StatusRule};
 use super::reference::{Linked, Reference, headed};
-use crate::fields::present;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "snake_case")]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use pd::api::deps::{Settings, SubmitError};
+use pd_api::deps::{Settings, SubmitError};
 use serde_json::json;
 use uuid::Uuid;
 

@@ -1,6 +1,6 @@
 //! Actions on incidents over REST: snooze, merge, responders, updates, notes, links, support hours, and undo.
 
-use pd::domain::event::EventAction;
+use pd_domain::event::EventAction;
 use serde_json::{Value, json};
 
 use super::fixture::{Fixture, TOKEN};

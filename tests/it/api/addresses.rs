@@ -1,7 +1,7 @@
 //! Addresses over REST: telephone numbers in PagerDuty's two fields, and addresses that older releases accepted.
 
-use pd::domain::command::{NewContactMethod, Operation};
-use pd::domain::user::Channel;
+use pd_domain::command::{NewContactMethod, Operation};
+use pd_domain::user::Channel;
 use serde_json::{Value, json};
 
 use super::fixture::Fixture;

@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
 use http::Request;
-use pd::api::deps::{Deps, SubmitError};
-use pd::deliver::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
-use pd::domain::answer::Choice;
-use pd::domain::channel::Channel;
-use pd::domain::command::Operation;
-use pd::domain::event::EventAction;
-use pd::domain::id::IncidentNumber;
-use pd::domain::incident::{NotifyOutcome, PageId};
-use pd::domain::notify::{self, NotificationId};
-use pd::domain::time::Timestamp;
-use pd::domain::user::User;
-use pd::keyring::Keyring;
-use pd::keyring::answers::AnswerGrant;
+use pd_api::deps::{Deps, SubmitError};
+use pd_base::time::Timestamp;
+use pd_channels::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
+use pd_domain::answer::Choice;
+use pd_domain::channel::Channel;
+use pd_domain::command::Operation;
+use pd_domain::event::EventAction;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::{NotifyOutcome, PageId};
+use pd_domain::notify::{self, NotificationId};
+use pd_domain::user::User;
+use pd_pipeline::keyring::Keyring;
+use pd_pipeline::keyring::answers::AnswerGrant;
 use serde_json::json;
 use tower::ServiceExt as _;
 
@@ -344,7 +344,7 @@ async fn call_back(world: &Fixture, body: &str) -> (u16, String) {
         .header("x-signed", "https://pd.example.com/answers/fake?n=1")
         .body(Body::from(body.to_owned()))
         .unwrap();
-    let response = pd::api::router(deps).oneshot(request).await.unwrap();
+    let response = pd_api::router(deps).oneshot(request).await.unwrap();
     let status = response.status().as_u16();
     let body = to_bytes(response.into_body(), usize::MAX).await.unwrap();
     (status, String::from_utf8(body.to_vec()).unwrap())

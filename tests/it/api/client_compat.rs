@@ -1,7 +1,7 @@
 //! Details of the API that unmodified PagerDuty clients depend on.
 
-use pd::api::deps::Settings;
-use pd::domain::event::EventAction;
+use pd_api::deps::Settings;
+use pd_domain::event::EventAction;
 use serde_json::{Value, json};
 
 use super::fixture::{Fixture, TOKEN};

@@ -10,26 +10,26 @@ use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::routing::post;
 use http::{HeaderMap, Request, Response, StatusCode};
-use pd::api::deps::{Commands, Deps, EventSource, Settings, StateAt, StateReader, SubmitError};
-use pd::api::stream::{self, Hub, SubscribeQueue};
-use pd::archive::Archive;
-use pd::archive::memory::MemoryArchive;
-use pd::clock::{Clock, VirtualClock};
-use pd::domain::command::{Actor, Bootstrap, Command, CommandResult, NewUser, Operation};
-use pd::domain::event::{DedupKey, Event, EventAction, EventAddress, EventExcerpt, RawBody, Severity};
-use pd::domain::id::{IdKey, IncidentNumber};
-use pd::domain::incident::{ClosedIncident, StoredEvent};
-use pd::domain::incidents::decide::decide;
-use pd::domain::incidents::input::Input;
-use pd::domain::incidents::state::State;
-use pd::domain::notify;
-use pd::domain::service::RoutingKey;
-use pd::domain::time::Timestamp;
-use pd::domain::user::Role;
-use pd::ids::Ids;
-use pd::journal;
-use pd::keyring::Keyring;
-use pd::wire::status::{Health, Process};
+use pd_api::deps::{Commands, Deps, EventSource, Settings, StateAt, StateReader, SubmitError};
+use pd_api::stream::{self, Hub, SubscribeQueue};
+use pd_base::clock::{Clock, VirtualClock};
+use pd_base::ids::Ids;
+use pd_base::time::Timestamp;
+use pd_domain::command::{Actor, Bootstrap, Command, CommandResult, NewUser, Operation};
+use pd_domain::event::{DedupKey, Event, EventAction, EventAddress, EventExcerpt, RawBody, Severity};
+use pd_domain::id::{IdKey, IncidentNumber};
+use pd_domain::incident::{ClosedIncident, StoredEvent};
+use pd_domain::incidents::decide::decide;
+use pd_domain::incidents::input::Input;
+use pd_domain::incidents::state::State;
+use pd_domain::notify;
+use pd_domain::service::RoutingKey;
+use pd_domain::user::Role;
+use pd_kit::memory::archive::MemoryArchive;
+use pd_pipeline::keyring::Keyring;
+use pd_store::archive::Archive;
+use pd_store::journal;
+use pd_wire::status::{Health, Process};
 use serde_json::Value;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -241,7 +241,7 @@ impl Fixture {
             callbacks: Vec::new(),
             metrics: Arc::new(|| "pd_up 1\n# EOF\n".to_owned()),
         };
-        let router = pd::api::normalize_paths(pd::api::router(parts.clone()));
+        let router = pd_api::normalize_paths(pd_api::router(parts.clone()));
         let founding = bootstrap(&keyring, &*ids);
         let actor = Actor { user: None, token: None };
         let verdict = stage.execute(actor, None, Operation::Bootstrap(Box::new(founding)));
@@ -458,8 +458,8 @@ fn bootstrap(keyring: &Keyring, ids: &dyn Ids) -> Bootstrap {
 struct NoSenders;
 
 #[async_trait::async_trait]
-impl pd::api::deps::Senders for NoSenders {
-    fn arrivals(&self, _: u64) -> Vec<pd::wire::rest::integration::Arrival> {
+impl pd_api::deps::Senders for NoSenders {
+    fn arrivals(&self, _: u64) -> Vec<pd_wire::rest::integration::Arrival> {
         Vec::new()
     }
 
@@ -468,8 +468,8 @@ impl pd::api::deps::Senders for NoSenders {
         _: &[u8],
         _: Option<String>,
         _: &[String],
-        _: &dyn pd::inbound::mail::Replies,
-    ) -> Result<(), pd::ingest::RejectReason> {
+        _: &dyn pd_senders::inbound::mail::Replies,
+    ) -> Result<(), pd_pipeline::ingest::RejectReason> {
         Ok(())
     }
 }

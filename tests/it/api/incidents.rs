@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use insta::assert_json_snapshot;
-use pd::domain::event::EventAction;
-use pd::domain::id::IncidentNumber;
-use pd::domain::time::Timestamp;
-use pd::keyring::links::LinkGrant;
+use pd_base::time::Timestamp;
+use pd_domain::event::EventAction;
+use pd_domain::id::IncidentNumber;
+use pd_pipeline::keyring::links::LinkGrant;
 use serde_json::{Value, json};
 
 use super::fixture::Fixture;

@@ -1,7 +1,7 @@
 //! Lists of incidents: filters, order and pages, over open and archived incidents together.
 
-use pd::domain::event::EventAction;
-use pd::domain::id::IncidentNumber;
+use pd_domain::event::EventAction;
+use pd_domain::id::IncidentNumber;
 use serde_json::{Value, json};
 
 use super::fixture::Fixture;
@@ -85,9 +85,9 @@ async fn pages() {
 #[tokio::test]
 async fn the_archive_is_needed_only_for_what_is_there() {
     let world = six_incidents().await;
-    world.archive.fail_with(Some(pd::journal::Error::Unavailable {
+    world.archive.fail_with(Some(pd_store::journal::Error::Unavailable {
         reason: "away".to_owned(),
-        kind: pd::journal::FailureKind::NotDone,
+        kind: pd_store::journal::FailureKind::NotDone,
     }));
     let open = world.get("/incidents?statuses[]=triggered&statuses[]=acknowledged").await;
     assert_eq!(numbers(&open), [5, 6]);

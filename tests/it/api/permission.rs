@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use futures_util::FutureExt as _;
-use pd::api::routes::{Route, SelfService, table};
-use pd::domain::access::Access;
-use pd::domain::user::Role;
+use pd_api::routes::{Route, SelfService, table};
+use pd_domain::access::Access;
+use pd_domain::user::Role;
 use serde_json::{Value, json};
 
 use super::audit::{create_user, send};

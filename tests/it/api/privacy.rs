@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use http_body_util::BodyExt as _;
-use pd::api::deps::Settings;
-use pd::domain::event::EventAction;
+use pd_api::deps::Settings;
+use pd_domain::event::EventAction;
 use serde_json::{Value, json};
 
 use super::audit;
@@ -63,7 +63,7 @@ async fn create_private_data(world: &Fixture) -> (String, String, String) {
 
 /// The paths of all GET routes; `/stream` has an endless response.
 fn routes() -> impl Iterator<Item = &'static str> {
-    let gets = pd::api::routes::table().into_iter().filter(|route| route.method == "GET");
+    let gets = pd_api::routes::table().into_iter().filter(|route| route.method == "GET");
     gets.map(|route| route.path).filter(|path| *path != "/stream").chain(["/health", "/metrics"])
 }
 

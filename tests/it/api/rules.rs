@@ -1,6 +1,6 @@
 //! Event rules, routes, grouping, maintenance windows and heartbeats over REST.
 
-use pd::domain::event::EventAction;
+use pd_domain::event::EventAction;
 use serde_json::{Value, json};
 
 use super::fixture::Fixture;

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use pd::api::deps::{DrillRequestError, Drills, MailRelays, MessagePreviews};
-use pd::domain::channel::Channel;
-use pd::domain::id::UserId;
-use pd::domain::incident::Incident;
-use pd::domain::incidents::state::State;
-use pd::wire::rest::drill::{Drill, DrillKind, NewDrill};
-use pd::wire::rest::mail_relay::MailRelay;
-use pd::wire::rest::message_preview::MessagePreview;
+use pd_api::deps::{DrillRequestError, Drills, MailRelays, MessagePreviews};
+use pd_domain::channel::Channel;
+use pd_domain::id::UserId;
+use pd_domain::incident::Incident;
+use pd_domain::incidents::state::State;
+use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
+use pd_wire::rest::mail_relay::MailRelay;
+use pd_wire::rest::message_preview::MessagePreview;
 
 /// Starts no drills.
 pub(super) struct NoDrills;

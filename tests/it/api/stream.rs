@@ -6,11 +6,11 @@ use std::time::Duration;
 use axum::body::Body;
 use http::{Response, StatusCode};
 use http_body_util::BodyExt as _;
-use pd::api::deps::Settings;
-use pd::client::stream::decode::{Decoder, RawEvent};
-use pd::clock::{Clock as _, VirtualClock};
-use pd::domain::event::EventAction;
-use pd::domain::time::Timestamp;
+use pd_api::deps::Settings;
+use pd_base::clock::{Clock as _, VirtualClock};
+use pd_base::time::Timestamp;
+use pd_client::stream::decode::{Decoder, RawEvent};
+use pd_domain::event::EventAction;
 use serde_json::{Value, json};
 
 use super::fixture::{Fixture, TOKEN};

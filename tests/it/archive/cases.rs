@@ -1,12 +1,12 @@
 //! One small case for each promise, run on every implementation.
 
-use pd::archive::memory::MemoryArchive;
-use pd::archive::{Archive, Filter, Sort, SortBy};
-use pd::domain::id::IncidentNumber;
-use pd::domain::user::Urgency;
-use pd::journal::Error;
+use pd_domain::id::IncidentNumber;
+use pd_domain::user::Urgency;
+use pd_kit::archived::{Closed, at, event, key, numbers, service, user};
+use pd_kit::memory::archive::MemoryArchive;
+use pd_store::archive::{Archive, Filter, Sort, SortBy};
+use pd_store::journal::Error;
 
-use super::fixture::{Closed, at, event, key, numbers, service, user};
 use super::open;
 
 /// Runs `case` on a new archive of each kind.
@@ -197,7 +197,7 @@ async fn the_newest_of_a_key_come_first() {
 async fn an_open_incident_is_refused_with_all_beside_it() {
     on_each(async |archive| {
         let mut open = Closed::new(2, 0).build().as_ref().clone();
-        open.incident.status = pd::domain::incident::Status::Acknowledged;
+        open.incident.status = pd_domain::incident::Status::Acknowledged;
         let refused = archive.put(vec![Closed::new(1, 0).build(), open.into()]).await.unwrap_err();
         assert!(
             matches!(&refused, Error::Invalid(why) if why.contains("incident 2 is acknowledged")),

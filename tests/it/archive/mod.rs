@@ -2,15 +2,14 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod cases;
-pub(crate) mod fixture;
 mod model;
 mod sqlite;
 
 use std::path::Path;
 use std::sync::Arc;
 
-use pd::archive::sqlite::SqliteArchive;
-use pd::clock::SystemClock;
+use pd_base::clock::SystemClock;
+use pd_store::sqlite::archive::SqliteArchive;
 
 fn open(folder: &Path) -> SqliteArchive {
     SqliteArchive::open(&folder.join("archive.db"), Arc::new(SystemClock::new())).unwrap()

@@ -1,18 +1,18 @@
 //! Random histories: whatever is stored, expired and queried, a store returns what the model returns.
 
-use pd::archive::cassandra::CassandraArchive;
-use pd::archive::memory::MemoryArchive;
-use pd::archive::sqlite::SqliteArchive;
-use pd::archive::{Archive, Filter, Sort, SortBy};
-use pd::domain::id::IncidentNumber;
-use pd::domain::user::Urgency;
-use pd::journal::cassandra::Namespace;
+use pd_domain::id::IncidentNumber;
+use pd_domain::user::Urgency;
+use pd_kit::archived::{Closed, at, event, key, service, user};
+use pd_kit::memory::archive::MemoryArchive;
+use pd_store::archive::{Archive, Filter, Sort, SortBy};
+use pd_store::cassandra::archive::CassandraArchive;
+use pd_store::cassandra::journal::Namespace;
+use pd_store::sqlite::archive::SqliteArchive;
 use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::subsequence;
 
-use super::fixture::{Closed, at, event, key, service, user};
 use super::open;
 use crate::cassandra::{self, OnCluster};
 

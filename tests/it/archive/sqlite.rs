@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use pd::archive::memory::MemoryArchive;
-use pd::archive::sqlite::{OpenError, SqliteArchive};
-use pd::archive::{Archive, Filter};
-use pd::clock::SystemClock;
-use pd::domain::id::IncidentNumber;
-use pd::journal::{Error, FailureKind};
+use pd_base::clock::SystemClock;
+use pd_domain::id::IncidentNumber;
+use pd_kit::archived::{Closed, event, key};
+use pd_kit::memory::archive::MemoryArchive;
+use pd_store::archive::{Archive, Filter};
+use pd_store::journal::{Error, FailureKind};
+use pd_store::sqlite::archive::{OpenError, SqliteArchive};
 
-use super::fixture::{Closed, event, key};
 use super::open;
 
 #[tokio::test]

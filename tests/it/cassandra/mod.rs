@@ -7,15 +7,14 @@ use std::ops::Deref;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use pd::archive::cassandra::CassandraArchive;
-use pd::cassandra::{Access, Store, connect, default_replication, init};
-use pd::clock::SystemClock;
-use pd::config::{Cassandra, StoreUrl};
-use pd::ids::SystemIds;
-use pd::journal::cassandra::{CassandraJournalStore, Namespace};
+use pd_base::clock::SystemClock;
+use pd_base::config::{Cassandra, StoreUrl};
+use pd_base::ids::SystemIds;
+use pd_kit::cluster::{Datacenter, Shared, shared};
+use pd_store::cassandra::archive::CassandraArchive;
+use pd_store::cassandra::journal::{CassandraJournalStore, Namespace};
+use pd_store::cassandra::{Access, Store, connect, default_replication, init};
 use tokio::sync::{Semaphore, SemaphorePermit};
-
-use crate::cluster::{Datacenter, Shared, shared};
 
 /// A store on the cluster, with shared access to the cluster.
 pub(crate) struct OnCluster {
@@ -82,7 +81,7 @@ pub(crate) fn access(url: &str) -> Access {
     Access { url, cassandra: Cassandra::default() }
 }
 
-pub(crate) async fn open(access: &Access) -> Result<Arc<Store>, pd::cassandra::OpenError> {
+pub(crate) async fn open(access: &Access) -> Result<Arc<Store>, pd_store::cassandra::OpenError> {
     Store::open(access, Arc::new(SystemClock::new()), Arc::new(SystemIds)).await
 }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use pd::cassandra::{InitError, OpenError, connect, default_replication, init};
-use pd::config::CommitlogSync;
+use pd_base::config::CommitlogSync;
+use pd_store::cassandra::{InitError, OpenError, connect, default_replication, init};
 
 use super::{access, open, store};
 

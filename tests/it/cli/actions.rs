@@ -4,7 +4,7 @@
 
 use super::machine::Machine;
 use super::mock_server::MockServer;
-use crate::rig::Rig;
+use pd_kit::rig::Rig;
 
 #[tokio::test]
 async fn a_storm_is_acknowledged_at_once_and_what_was_not_is_counted() {

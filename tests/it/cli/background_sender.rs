@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock, within};
+use pd_base::clock::{Clock as _, SystemClock, within};
 use tokio::process::Command;
 
 use super::machine::Machine;

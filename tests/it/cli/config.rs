@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use insta::assert_snapshot;
-use pd::config::Security;
-use pd::daemon::config::Config;
+use pd_base::config::Security;
+use pd_server::config::Config;
 
 use super::machine::Machine;
 

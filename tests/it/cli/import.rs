@@ -5,11 +5,11 @@
 use std::fs;
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
+use pd_base::clock::{Clock as _, SystemClock};
 use serde_json::{Value, json};
 
 use super::mock_pagerduty::{MockPagerDuty, TOKEN};
-use crate::rig::Rig;
+use pd_kit::rig::Rig;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shift_based_schedules_and_what_refers_to_them_are_taken_over() {

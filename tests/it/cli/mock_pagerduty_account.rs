@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use pd::domain::time::Timestamp;
+use pd_base::time::Timestamp;
 use serde_json::{Value, json};
 
 const MONTH: Duration = Duration::from_secs(30 * 86_400);

@@ -6,7 +6,7 @@ use std::io::Read as _;
 
 use super::machine::Machine;
 use super::mock_server::MockServer;
-use crate::rig::pseudo_terminal;
+use pd_kit::rig::pseudo_terminal;
 
 /// The terminal's output while this command runs.
 async fn terminal_output(world: &Machine, line: &str) -> String {

@@ -4,7 +4,7 @@
 
 use super::machine::Machine;
 use super::mock_server::MockServer;
-use crate::rig::screen::Screen;
+use pd_kit::rig::screen::Screen;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_without_an_incident_asks_which() {

@@ -6,11 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use pd_kit::cluster::supervisor::remove_old_directories;
+use pd_kit::cluster::{Cluster, Speed, fetch, gate};
+use pd_kit::rig::poll;
 use rustix::process::{Pid, Signal, kill_process};
-
-use super::supervisor::remove_old_directories;
-use super::{Cluster, Speed, fetch, gate};
-use crate::rig::poll;
 
 /// Names the file in which the child reports what it has started.
 const REPORT: &str = "PD_CLUSTER_REPORT";

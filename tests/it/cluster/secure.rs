@@ -4,10 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use pd_kit::cluster::{Cluster, Member, Speed, cql, fetch, gate};
+use pd_kit::rig::{Rig, poll};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
-
-use super::{Cluster, Member, Speed, cql, fetch, gate};
-use crate::rig::{Rig, poll};
 
 /// How long the node may take to create its first user.
 const START: Duration = Duration::from_secs(300);

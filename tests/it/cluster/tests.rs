@@ -5,16 +5,15 @@ use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_kit::cluster::cql::{Consistency, execute, rows};
+use pd_kit::cluster::{Access, Datacenter, Member, NODES, Place, alone, alone_with_partitions, shared};
+use pd_kit::rig::poll;
+use pd_kit::rig::power::Unsynced;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
 use scylla::policies::load_balancing::DefaultPolicy;
 use scylla::statement::Consistency as Level;
-
-use super::cql::{Consistency, execute, rows};
-use super::{Access, Datacenter, Member, NODES, Place, alone, alone_with_partitions, shared};
-use crate::rig::poll;
-use crate::rig::power::Unsynced;
 
 /// A generous limit: the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(60);

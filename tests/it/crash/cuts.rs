@@ -1,8 +1,9 @@
 //! Twenty power cuts at random moments under load: only what was synced remains, and perhaps some of the rest.
 
+use pd_kit::rig::power::Unsynced;
+use pd_kit::rig::rng::{Rng, seed};
+
 use super::fixture::Fixture;
-use crate::rig::power::Unsynced;
-use crate::rig::rng::{Rng, seed};
 
 #[test]
 fn what_was_accepted_survives_power_cuts() {
@@ -14,7 +15,7 @@ fn what_was_accepted_survives_power_cuts() {
     let sent = world.restart_under_load(
         &mut chance,
         |rig, chance| {
-            let torn = chance.coin().then(|| Unsynced::Torn { seed: chance.next() });
+            let torn = chance.coin().then(|| Unsynced::Torn { seed: chance.number() });
             rig.cut_power(torn.unwrap_or(Unsynced::Lost));
         },
         |rig| {
@@ -34,7 +35,7 @@ fn the_first_start_survives_power_cuts() {
         world.rig.power();
         world.rig.spawn();
         std::thread::sleep(std::time::Duration::from_millis(chance.below(250)));
-        world.rig.cut_power(Unsynced::Torn { seed: chance.next() });
+        world.rig.cut_power(Unsynced::Torn { seed: chance.number() });
         world.rig.power();
         world.rig.up();
         assert_eq!(world.rig.trigger("after the cut").status, 202, "{}", world.rig.output());

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use pd_kit::rig::event;
+use pd_kit::rig::http::Response;
+use pd_kit::rig::load::SentEvent;
 use serde_json::json;
 
 use super::fixture::Fixture;
-use crate::rig::event;
-use crate::rig::http::Response;
-use crate::rig::load::SentEvent;
 
 const SIZE_MIB: usize = 48;
 /// The space that intake leaves to the stages.
@@ -140,7 +140,7 @@ fn a_full_disk_refuses_and_recovers() {
     let mut number = 0;
     let rig_says = "an event is accepted again";
     assert!(
-        crate::rig::poll(LIMIT, || {
+        pd_kit::rig::poll(LIMIT, || {
             number += 1;
             world.send(&mut sent, &format!("after-{number}"), 10).status == 202
         }),

@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use pd_kit::doubles::{http, smtp};
+use pd_kit::rig::Rig;
+use pd_kit::rig::load::{Load, SentEvent};
+use pd_kit::rig::rng::Rng;
 use serde_json::{Value, json};
-
-use crate::doubles::{http, smtp};
-use crate::rig::Rig;
-use crate::rig::load::{Load, SentEvent};
-use crate::rig::rng::Rng;
 
 /// How often a test starts and ends the server.
 pub(super) const LIVES: u64 = 20;

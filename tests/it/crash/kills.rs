@@ -1,7 +1,8 @@
 //! Twenty times `kill -9` at random moments under load.
 
+use pd_kit::rig::rng::{Rng, seed};
+
 use super::fixture::Fixture;
-use crate::rig::rng::{Rng, seed};
 
 #[test]
 fn what_was_accepted_survives_kills() {

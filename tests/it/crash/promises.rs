@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use pd_kit::rig::load::SentEvent;
 use serde_json::Value;
 
 use super::fixture::Fixture;
-use crate::rig::load::SentEvent;
 
 /// How long it may take to process everything after the last start: claims of dead processes must expire first.
 const SETTLE: Duration = Duration::from_secs(90);
@@ -38,7 +38,7 @@ impl Fixture {
             accepted.iter().all(|key| keys.contains(key))
         });
         let mut untold = Vec::new();
-        let quiet = crate::rig::poll(SETTLE, || {
+        let quiet = pd_kit::rig::poll(SETTLE, || {
             untold = self.unnotified(&incidents);
             untold.is_empty()
         });

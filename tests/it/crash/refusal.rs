@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt as _;
 use std::time::Duration;
 
+use pd_kit::rig::disk_faults::DiskFaults;
+use pd_kit::rig::http::Response;
+use pd_kit::rig::load::{Load, SentEvent};
+use pd_kit::rig::rng::{Rng, seed};
+use pd_kit::rig::{event, poll};
 use serde_json::{Value, json};
 
 use super::fixture::Fixture;
-use crate::rig::disk_faults::DiskFaults;
-use crate::rig::http::Response;
-use crate::rig::load::{Load, SentEvent};
-use crate::rig::rng::{Rng, seed};
-use crate::rig::{event, poll};
 
 const LIMIT: Duration = Duration::from_secs(60);
 /// Between two events of a sender.

@@ -6,14 +6,13 @@ use std::net::TcpStream;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use pd_kit::cluster::{Datacenter, alone};
+use pd_kit::datacenter::Installation;
+use pd_kit::datacenter::installation::status;
+use pd_kit::rig::http::Connection;
+use pd_kit::rig::{Rig, poll};
 use rustix::process::Signal;
 use serde_json::{Value, json};
-
-use super::Installation;
-use super::installation::status;
-use crate::cluster::{Datacenter, alone};
-use crate::rig::http::Connection;
-use crate::rig::{Rig, poll};
 
 const COMMANDS: usize = 1000;
 /// Clients of each of the two servers.

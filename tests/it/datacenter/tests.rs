@@ -3,8 +3,8 @@
 use std::io::Write as _;
 use std::time::Duration;
 
-use super::{Failure, Installation, Pace, drill, run};
-use crate::cluster::alone;
+use pd_kit::cluster::alone;
+use pd_kit::datacenter::{Failure, Installation, Pace, drill, run};
 
 /// Short: this test checks nothing that needs a long failure.
 const PACE: Pace = Pace {

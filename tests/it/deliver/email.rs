@@ -4,12 +4,13 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use pd::deliver::email::{Email, EmailConfig, Error, Relay};
-use pd::notify::transport::{Outcome, Transport};
+use pd_channels::email::{Email, EmailConfig, Error, Relay};
+use pd_pipeline::notify::transport::{Outcome, Transport};
 
-use super::{clock, fixture, outcome_text};
-use crate::doubles::relay::{RelayKind, Restriction};
-use crate::doubles::smtp::{Behaviour, Extensions, Phase, Server};
+use super::{clock, outcome_text};
+use pd_kit::doubles::relay::{RelayKind, Restriction};
+use pd_kit::doubles::smtp::{Behaviour, Extensions, Phase, Server};
+use pd_pipeline::notify::fixture;
 
 /// Short, so that a relay that hangs is given up soon; long enough for a busy machine.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(3);

@@ -5,16 +5,17 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use pd::domain::channel::Channel;
-use pd::notify::transport::{Message, Outcome};
+use pd_domain::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome};
 use serde_json::{Value, json};
 use url::form_urlencoded;
 
+use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, status, transports};
-use super::{fixture, outcome_text};
-use crate::doubles::gateway::{Failure, Provider, SECRET, Server, UNKNOWN, UNKNOWN_NUMBER};
-use crate::rig::http::Connection;
-use crate::rig::{Rig, poll};
+use pd_kit::doubles::gateway::{Failure, Provider, SECRET, Server, UNKNOWN, UNKNOWN_NUMBER};
+use pd_kit::rig::http::Connection;
+use pd_kit::rig::{Rig, poll};
+use pd_pipeline::notify::fixture;
 
 const NUMBER: &str = "+447700900123";
 

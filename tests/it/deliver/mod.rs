@@ -1,8 +1,6 @@
 //! The notification channels against mock servers: the outcome of an attempt, whatever the receiver does.
 
 mod email;
-#[path = "../../../src/deliver/fixture.rs"]
-mod fixture;
 mod gateway;
 mod notices;
 mod ntfy;
@@ -15,13 +13,10 @@ mod tls;
 mod twilio;
 mod webhook;
 
-// For the fixture, which is shared with the channels' own unit tests.
-use pd::{domain, notify::transport};
-
 use std::sync::Arc;
 
-use pd::clock::{SharedClock, SystemClock};
-use pd::notify::transport::Outcome;
+use pd_base::clock::{SharedClock, SystemClock};
+use pd_pipeline::notify::transport::Outcome;
 
 fn clock() -> SharedClock {
     Arc::new(SystemClock::new())

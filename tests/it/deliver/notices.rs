@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use super::clock;
 use super::paging::SOON;
-use crate::doubles::{slack, smtp, twilio};
-use crate::rig::Rig;
+use pd_kit::doubles::{slack, smtp, twilio};
+use pd_kit::rig::Rig;
 
 const BOB: &str = "+4917012345672";
 

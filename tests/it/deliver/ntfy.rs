@@ -5,16 +5,17 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use pd::deliver::ntfy::{Ntfy, Settings};
-use pd::deliver::receivers;
-use pd::notify::transport::{Message, Outcome, Transport as _};
+use pd_channels::ntfy::{Ntfy, Settings};
+use pd_channels::receivers;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport as _};
 use serde_json::json;
 
 use super::paging::{self, SOON, status};
-use super::{clock, fixture, outcome_text};
-use crate::doubles::ntfy::{Failure, PROTECTED, Server, TOKEN};
-use crate::rig::Rig;
-use crate::rig::http::Connection;
+use super::{clock, outcome_text};
+use pd_kit::doubles::ntfy::{Failure, PROTECTED, Server, TOKEN};
+use pd_kit::rig::Rig;
+use pd_kit::rig::http::Connection;
+use pd_pipeline::notify::fixture;
 
 fn config(server: &Server) -> String {
     format!("[deliver.ntfy]\nserver = \"{}\"\nallow = [\"127.0.0.0/8\"]\n", server.url())

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use pd::config::Reader;
-use pd::deliver::{Settings, Transports};
+use pd_base::config::Reader;
+use pd_channels::{Settings, Transports};
 use serde_json::{Value, json};
 
 use super::clock;
-use crate::rig::Rig;
+use pd_kit::rig::Rig;
 
 /// How long something immediate may take on a busy machine.
 pub(super) const SOON: Duration = Duration::from_secs(90);

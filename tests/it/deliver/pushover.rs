@@ -1,13 +1,14 @@
 //! Pushover: a page rings until somebody confirms it on a phone, or answers anywhere else.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
-use pd::domain::channel::Channel;
-use pd::notify::transport::Message;
+use pd_domain::channel::Channel;
+use pd_pipeline::notify::transport::Message;
 
+use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, status, transports};
-use super::{fixture, outcome_text};
-use crate::doubles::pushover::{Failure, GONE, Server, TOKEN, key};
-use crate::rig::Rig;
+use pd_kit::doubles::pushover::{Failure, GONE, Server, TOKEN, key};
+use pd_kit::rig::Rig;
+use pd_pipeline::notify::fixture;
 
 const KIND: &str = "pushover_contact_method";
 

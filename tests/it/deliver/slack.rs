@@ -4,14 +4,15 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use pd::domain::channel::Channel;
-use pd::notify::transport::{Message, Outcome};
+use pd_domain::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome};
 use serde_json::{Value, json};
 
+use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, status, transports};
-use super::{fixture, outcome_text};
-use crate::doubles::slack::{APP_TOKEN, DISABLED, Failure, SIGNING_SECRET, Server, TOKEN, call_back};
-use crate::rig::Rig;
+use pd_kit::doubles::slack::{APP_TOKEN, DISABLED, Failure, SIGNING_SECRET, Server, TOKEN, call_back};
+use pd_kit::rig::Rig;
+use pd_pipeline::notify::fixture;
 
 const ANN: &str = "U012AB3CD";
 
@@ -148,7 +149,7 @@ fn a_button_acknowledges_and_the_message_says_so() {
 
     // Somebody else resolves it.
     assert_eq!(
-        rig.post_event(&crate::rig::event(&rig.context().routing_key, "resolve", "first")).status,
+        rig.post_event(&pd_kit::rig::event(&rig.context().routing_key, "resolve", "first")).status,
         202
     );
     rig.wait_until("the message shows it", SOON, || shown().contains("esolved by its monitoring"));

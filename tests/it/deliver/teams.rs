@@ -3,13 +3,14 @@
 
 use std::time::Duration;
 
-use pd::domain::channel::Channel;
-use pd::notify::transport::{Message, Outcome};
+use pd_domain::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome};
 
+use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, transports};
-use super::{fixture, outcome_text};
-use crate::doubles::teams::{Failure, Server};
-use crate::rig::Rig;
+use pd_kit::doubles::teams::{Failure, Server};
+use pd_kit::rig::Rig;
+use pd_pipeline::notify::fixture;
 
 const CONFIG: &str = "[deliver.teams]\nallow = [\"127.0.0.0/8\"]\n";
 

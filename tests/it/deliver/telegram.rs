@@ -3,17 +3,18 @@
 
 use std::time::Duration;
 
-use pd::domain::channel::Channel;
-use pd::domain::id::IncidentNumber;
-use pd::domain::time::Timestamp;
-use pd::keyring::Keyring;
-use pd::keyring::answers::AnswerGrant;
-use pd::notify::transport::{Message, Outcome};
+use pd_base::time::Timestamp;
+use pd_domain::channel::Channel;
+use pd_domain::id::IncidentNumber;
+use pd_pipeline::keyring::Keyring;
+use pd_pipeline::keyring::answers::AnswerGrant;
+use pd_pipeline::notify::transport::{Message, Outcome};
 
+use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, status, transports};
-use super::{fixture, outcome_text};
-use crate::doubles::telegram::{BLOCKED, Failure, GROUP, MOVED, Server, TOKEN};
-use crate::rig::Rig;
+use pd_kit::doubles::telegram::{BLOCKED, Failure, GROUP, MOVED, Server, TOKEN};
+use pd_kit::rig::Rig;
+use pd_pipeline::notify::fixture;
 
 const ANN: i64 = 5_000_000_042;
 

@@ -4,16 +4,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd::deliver::email::{Email, Login, Password};
-use pd::notify::transport::Transport;
+use pd_channels::email::{Email, Login, Password};
+use pd_pipeline::notify::transport::Transport;
 use rcgen::{CertifiedKey, generate_simple_self_signed};
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 
 use super::email::config;
-use super::{clock, fixture, outcome_text};
-use crate::doubles::smtp::{Extensions, Server};
+use super::{clock, outcome_text};
+use pd_kit::doubles::smtp::{Extensions, Server};
+use pd_pipeline::notify::fixture;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 

@@ -3,17 +3,18 @@
 
 use std::time::Duration;
 
-use pd::daemon::config::Config;
-use pd::deliver::Transports;
-use pd::domain::channel::Channel;
-use pd::notify::transport::{Message, Outcome};
+use pd_channels::Transports;
+use pd_domain::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome};
+use pd_server::config::Config;
 use serde_json::{Value, json};
 
-use super::{clock, fixture, outcome_text};
-use crate::doubles::twilio::{
+use super::{clock, outcome_text};
+use pd_kit::doubles::twilio::{
     ACCOUNT, Failure, LANDLINE, NUMBER, Server, TOKEN, UNSUBSCRIBED, press, report, write,
 };
-use crate::rig::Rig;
+use pd_kit::rig::Rig;
+use pd_pipeline::notify::fixture;
 
 /// How long something immediate may take on a busy machine.
 const SOON: Duration = Duration::from_secs(60);

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use pd::deliver::receivers::Settings;
-use pd::deliver::webhook::Webhook;
-use pd::notify::transport::{Message, Outcome, Transport};
+use pd_channels::receivers::Settings;
+use pd_channels::webhook::Webhook;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
-use super::{clock, fixture, outcome_text};
-use crate::doubles::http::{Reply, Server};
+use super::{clock, outcome_text};
+use pd_kit::doubles::http::{Reply, Server};
+use pd_pipeline::notify::fixture;
 
 const LONG_TIMEOUT: Duration = Duration::from_secs(30);
 const SHORT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use pd_kit::rig::Rig;
+use pd_kit::rig::http::{Connection, Response};
 use serde_json::{Value, json};
-
-use crate::rig::Rig;
-use crate::rig::http::{Connection, Response};
 
 fn request_as(rig: &Rig, token: &str, method: &str, path: &str, body: Option<&Value>) -> Response {
     let body = body.map(|body| body.to_string().into_bytes());

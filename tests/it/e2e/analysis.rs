@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use pd_kit::doubles::http;
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
-
-use crate::doubles::http;
-use crate::rig::Rig;
 
 fn parse_json(text: &[u8]) -> Value {
     let text = String::from_utf8_lossy(text);

@@ -3,8 +3,9 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
+use pd_kit::rig::Rig;
+
 use super::fixture::{ContactMethod, Fixture, SOON, decoded_text};
-use crate::rig::Rig;
 
 /// Requests a page like a browser. Returns the status, and the response with its head.
 fn browse(rig: &Rig, method: &str, path: &str, headers: &str, form: &str) -> (u16, String) {

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use pd_kit::rig::http::{Connection, Response};
+use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
 
 use super::raw::{RawConnection, status};
-use crate::rig::http::{Connection, Response};
-use crate::rig::{Rig, event};
 
 /// PagerDuty's limit of an event.
 const EVENT_BYTES_MAX: usize = 524_288;

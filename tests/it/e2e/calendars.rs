@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
 use super::resources::{pd, run};
-use crate::rig::Rig;
 
 /// Next year, since past absences are not kept.
 fn next_year() -> u16 {

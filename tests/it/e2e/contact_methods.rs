@@ -2,12 +2,12 @@
 
 use std::process::Output;
 
+use pd_kit::doubles::{ntfy, smtp};
+use pd_kit::rig::Rig;
+use pd_kit::rig::http::Connection;
 use serde_json::{Value, json};
 
 use super::fixture::{SOON, decoded_text};
-use crate::doubles::{ntfy, smtp};
-use crate::rig::Rig;
-use crate::rig::http::Connection;
 
 /// E-mail and ntfy, and a gateway for text messages that has no balance.
 fn start(mail: &smtp::Server, ntfy: &ntfy::Server) -> Rig {

@@ -5,10 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use pd_kit::rig::screen::Screen;
+use pd_kit::rig::{Rig, poll};
 use serde_json::Value;
-
-use crate::rig::screen::Screen;
-use crate::rig::{Rig, poll};
 
 const SOON: Duration = Duration::from_secs(60);
 

@@ -1,8 +1,7 @@
 //! `pd doctor`, with a real server and without one.
 
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
-
-use crate::rig::Rig;
 
 fn report(rig: &Rig, arguments: &[&str]) -> (Option<i32>, Value, String) {
     let output = rig.command().args([&["doctor", "-o", "json"][..], arguments].concat()).output().unwrap();

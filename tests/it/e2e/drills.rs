@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
-
-use crate::rig::Rig;
 
 const LONG: Duration = Duration::from_secs(180);
 
@@ -133,7 +132,7 @@ fn stages_that_stand_still_and_a_drill_that_a_crash_cuts_short() {
 /// How many milliseconds the server's clock is ahead.
 fn clock_offset(rig: &Rig) -> i64 {
     let status = rig.rest("GET", "/status", None);
-    let now = pd::domain::time::Timestamp::parse(status["status"]["now"].as_str().unwrap()).unwrap();
+    let now = pd_base::time::Timestamp::parse(status["status"]["now"].as_str().unwrap()).unwrap();
     now.as_millis() - SystemClock::new().now().as_millis()
 }
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use pd_kit::rig::Rig;
 use serde_json::json;
 
 use super::resources::{pd, run};
-use crate::rig::Rig;
 
 /// Everything that the commands below could change.
 fn whole_state(rig: &Rig) -> Vec<String> {

@@ -6,9 +6,8 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
+use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
-
-use crate::rig::{Rig, event};
 
 const SOON: Duration = Duration::from_secs(30);
 

@@ -1,10 +1,10 @@
 //! Programs get texts exactly as they were written; a terminal gets them without control characters.
 
+use pd_kit::rig::screen::Screen;
+use pd_kit::rig::{Rig, event};
 use serde_json::Value;
 
 use super::fixture::SOON;
-use crate::rig::screen::Screen;
-use crate::rig::{Rig, event};
 
 /// A formula, a mark that reverses the text after it, Persian, an emoji made of two, quotes and an incomplete escape.
 const TITLE: &str = "=1+2 \u{202e}x می\u{200c}خواهم 👩\u{200d}🚒 \"a\", \\u b";

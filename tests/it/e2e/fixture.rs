@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use pd_kit::doubles::{http, smtp};
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
-
-use crate::doubles::{http, smtp};
-use crate::rig::Rig;
 
 /// How long something immediate may take on a busy machine.
 pub(super) const SOON: Duration = Duration::from_secs(40);
@@ -116,7 +115,7 @@ impl Fixture {
     /// Waits until `pd log` of this incident contains all these texts.
     pub(super) fn wait_for_log(&self, incident: &str, texts: &[&str]) {
         let mut log = String::new();
-        let said = crate::rig::poll(SOON, || {
+        let said = pd_kit::rig::poll(SOON, || {
             // JSON, since a table wraps long lines.
             log = self.rig.ok(&["log", incident, "-o", "json"]);
             texts.iter().all(|text| log.contains(text))

@@ -5,10 +5,9 @@ use std::process::{Child, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use pd_kit::rig::{Rig, event, poll};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-
-use crate::rig::{Rig, event, poll};
 
 const SOON: Duration = Duration::from_secs(60);
 

@@ -4,10 +4,9 @@ use std::io::Write as _;
 use std::net::TcpStream;
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::rig::Rig;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-
-use crate::rig::Rig;
 
 const CONNECTIONS: u64 = 10_000;
 /// Server memory that an idle connection may use.

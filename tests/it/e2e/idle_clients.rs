@@ -3,11 +3,11 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::rig::poll;
 
 use super::fixture::{ContactMethod, Fixture, SOON};
 use super::raw::{RawConnection, status};
-use crate::rig::poll;
 
 /// More than any of the limits in these tests.
 const CLIENTS: usize = 60;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use pd_kit::rig::{Rig, event};
 use rustix::process::Signal;
 use serde_json::json;
 
 use super::raw::{RawConnection, status};
-use crate::rig::{Rig, event};
 
 const SOON: Duration = Duration::from_secs(30);
 

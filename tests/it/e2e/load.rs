@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use pd_kit::rig::http::Connection;
+use pd_kit::rig::{Rig, event};
 use serde_json::json;
-
-use crate::rig::http::Connection;
-use crate::rig::{Rig, event};
 
 const LOAD_DURATION: Duration = Duration::from_secs(3);
 /// Minimum goodput with many senders that never wait, compared with a few senders. On a quiet machine nearly all

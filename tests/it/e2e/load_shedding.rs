@@ -3,10 +3,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use pd_kit::rig::http::Connection;
+use pd_kit::rig::{Rig, event};
 use serde_json::json;
-
-use crate::rig::http::Connection;
-use crate::rig::{Rig, event};
 
 const LONG: Duration = Duration::from_secs(180);
 /// More senders of large events than the limit allows.
@@ -75,7 +74,7 @@ fn readers_are_turned_away_before_a_quiet_sender_is() {
             answers.filter(|answer| answer.status == 429 && !answer.header("retry-after").is_empty()).count()
         };
         let mut told = Vec::new();
-        let seen = crate::rig::poll(LONG, || {
+        let seen = pd_kit::rig::poll(LONG, || {
             let refused = refused();
             // The store takes several times as long as a sender's pause between two attempts.
             let taken = rig.post_event(&event(&quiet, "trigger", "quiet")).status == 202;

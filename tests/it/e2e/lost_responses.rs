@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use pd_kit::rig::Rig;
+
 use super::resources::pd;
-use crate::rig::Rig;
 
 /// How long something may take on a busy machine.
 const LONG: Duration = Duration::from_secs(60);

@@ -2,9 +2,8 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
+use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
-
-use crate::rig::{Rig, event};
 
 /// Address space of a process in KiB: more than normal work needs, less than unlimited expansion took.
 const CAP_KIB: u64 = 3_000_000;

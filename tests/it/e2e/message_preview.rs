@@ -1,9 +1,9 @@
 //! `pd message preview` shows what a message says, by the code that sends it; templates replace the texts.
 
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
 use super::fixture::{ContactMethod, Fixture, SOON, decoded_text};
-use crate::rig::Rig;
 
 /// The previews for the owner of this token.
 fn previews(rig: &Rig, token: &str, more: &[&str]) -> Vec<Value> {

@@ -3,9 +3,8 @@
 use std::process::Stdio;
 use std::time::Duration;
 
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
-
-use crate::rig::Rig;
 
 const LONG: Duration = Duration::from_secs(60);
 

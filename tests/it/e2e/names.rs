@@ -1,9 +1,9 @@
 //! Names as users type them, in every command that takes one, and the errors when an object is in use.
 
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
 use super::resources::{pd, run};
-use crate::rig::Rig;
 
 /// Creates an object for which the command line has no command.
 fn create(rig: &Rig, collection: &str, one: &str, thing: &Value) -> String {

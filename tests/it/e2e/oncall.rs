@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
-
-use crate::rig::Rig;
 
 /// Runs `pd` with the words of a line. It must succeed.
 fn pd(rig: &Rig, line: &str) -> String {

@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use pd::clock::{Clock as _, SystemClock};
-use pd::domain::time::Timestamp;
-use pd::keyring::links::LinkGrant;
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::time::Timestamp;
+use pd_kit::doubles::relay::{RelayKind, Restriction};
+use pd_kit::doubles::smtp::{Behaviour, Mail, Phase};
+use pd_kit::rig::http::Connection;
+use pd_pipeline::keyring::links::LinkGrant;
 use sha2::Sha256;
 
 use super::fixture::{ContactMethod, Fixture, SOON};
-use crate::doubles::relay::{RelayKind, Restriction};
-use crate::doubles::smtp::{Behaviour, Mail, Phase};
-use crate::rig::http::Connection;
 
 /// An escalation delay in minutes: 3 s, for which a test can wait.
 const SHORT_DELAY_MINUTES: f64 = 0.05;
@@ -52,7 +52,7 @@ fn the_second_level_is_paged_after_its_delay_and_nobody_after_an_ack() {
             serde_json::from_str(&world.rig.ok(&["log", "1", "-o", "json"])).unwrap();
         let entries = entries.as_array().cloned().unwrap_or_else(|| panic!("{entries}"));
         let entry = entries.iter().find(|it| it["summary"].as_str().unwrap().starts_with(level)).unwrap();
-        pd::domain::time::Timestamp::parse(entry["created_at"].as_str().unwrap()).unwrap()
+        pd_base::time::Timestamp::parse(entry["created_at"].as_str().unwrap()).unwrap()
     };
     let delay = paged("Level 2").since(paged("Level 1"));
     assert!(delay >= Duration::from_secs(2), "timelines are in whole seconds: {delay:?}");
@@ -236,7 +236,7 @@ fn the_link_in_a_mail_opens_the_incidents_page_and_no_other() {
     let world = Fixture::start();
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
     world.set_levels(&[(&ann, 60.0)]);
-    let mut event = crate::rig::event(&world.rig.context().routing_key, "trigger", "db1");
+    let mut event = pd_kit::rig::event(&world.rig.context().routing_key, "trigger", "db1");
     event["payload"]["summary"] = "<script>alert(1)</script> & more".into();
     assert_eq!(world.rig.post_event(&event).status, 202);
     let link = link(&world.mail.wait_for(1, SOON)[0]);
@@ -268,9 +268,9 @@ fn the_link_in_a_mail_opens_the_incidents_page_and_no_other() {
     let mut connection = Connection::open(&world.rig.context().address).unwrap();
     assert_eq!(connection.request("POST", path, "", Some(b"{}")).unwrap().status, 405);
     // A valid link whose incident is no longer kept leads to a page that says so.
-    let keyring = pd::keyring::Keyring::load(&world.rig.data().join("key")).unwrap();
+    let keyring = pd_pipeline::keyring::Keyring::load(&world.rig.data().join("key")).unwrap();
     let pass = LinkGrant::new(SystemClock::new().now(), Timestamp::EPOCH, false);
-    let signed = keyring.sign_link(pd::domain::id::IncidentNumber(77), &pass);
+    let signed = keyring.sign_link(pd_domain::id::IncidentNumber(77), &pass);
     assert_eq!(get(&format!("/i/77?s={signed}")).status, 404);
 }
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use pd_kit::rig::Rig;
+
 use super::resources::pd;
-use crate::rig::Rig;
 
 /// Runs `pd` with this token. Returns both outputs, and whether it succeeded.
 fn run(rig: &Rig, token: &str, line: &str) -> (String, bool) {

@@ -1,8 +1,7 @@
 //! Commands for services, users, policies, teams, tokens and incidents by name, with a real server.
 
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
-
-use crate::rig::Rig;
 
 /// Runs `pd` with the words of a line; quotes join words. Returns both outputs and the exit code.
 pub(super) fn run(rig: &Rig, line: &str) -> (String, String, i32) {

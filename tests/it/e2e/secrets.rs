@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use pd_kit::doubles::http;
+use pd_kit::rig::http::{Connection, Response};
+use pd_kit::rig::rng::{Rng, seed};
+use pd_kit::rig::{Host, Rig};
 use serde_json::json;
 
 use super::fixture::SOON;
-use crate::doubles::http;
-use crate::rig::http::{Connection, Response};
-use crate::rig::rng::{Rng, seed};
-use crate::rig::{Host, Rig};
 
 /// A directory and everything below it.
 fn files_below(folder: &Path) -> Vec<PathBuf> {
@@ -187,7 +187,7 @@ fn links_end_when_they_are_revoked_and_a_new_key_opens_what_the_old_one_sealed()
         std::thread::sleep(Duration::from_micros(chance.below(30_000)));
         let _ = rotation.kill();
         rotation.wait().unwrap();
-        pd::keyring::Keyring::load(&key).unwrap();
+        pd_pipeline::keyring::Keyring::load(&key).unwrap();
     }
     rig.ok(&["store", "rotate-key", "--data", &rig.data().display().to_string()]);
     assert_ne!(std::fs::read_to_string(&key).unwrap().lines().next(), old.lines().next());

@@ -15,7 +15,7 @@ fn a_critical_event_after_a_warning_pages_by_the_rules_for_high_urgency() {
     let change = json!({"service": {"type": "service", "incident_urgency_rule": rule}});
     world.rig.rest("PUT", &format!("/services/{service}"), Some(&change));
     let send = |severity: &str| {
-        let mut event = crate::rig::event(&world.rig.context().routing_key, "trigger", "db1");
+        let mut event = pd_kit::rig::event(&world.rig.context().routing_key, "trigger", "db1");
         event["payload"]["severity"] = severity.into();
         assert_eq!(world.rig.post_event(&event).status, 202);
     };

@@ -4,11 +4,10 @@ use base64::Engine as _;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use pd::clock::{Clock as _, SystemClock};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-
-use crate::rig::Rig;
 
 /// Runs a command in Berlin's time zone. It must succeed.
 fn run_in_berlin(rig: &Rig, line: &str) -> String {

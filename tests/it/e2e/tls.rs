@@ -6,9 +6,8 @@ use std::process::{Child, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use pd_kit::rig::{Rig, poll};
 use reqwest::Certificate;
-
-use crate::rig::{Rig, poll};
 
 const SOON: Duration = Duration::from_secs(40);
 

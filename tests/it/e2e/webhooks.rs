@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use pd_kit::doubles::http::{Reply, Request, Server};
+use pd_kit::rig::{Rig, poll};
 use serde_json::Value;
 
 use super::fixture::SOON;
 use super::paging::signature;
-use crate::doubles::http::{Reply, Request, Server};
-use crate::rig::{Rig, poll};
 
 fn start() -> Rig {
     Rig::start_with("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"1s\"\n")

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use pd::journal::{AppendResult, Error, Extent, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq};
+use pd_store::journal::{
+    AppendResult, Error, Extent, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq,
+};
 
 use super::stores::{entry, fill, journal_name, read_all, retrying};
 use crate::cassandra::{OnCluster, another_session, journal, namespace, store};

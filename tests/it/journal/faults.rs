@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd::journal::memory::{Fault, MemoryStore, Op, OpKind, SeededFaults};
-use pd::journal::{AppendResult, Error, FailureKind, JournalStore, ReadResult, Seq};
-use pd::mutants::{self, Mutant};
+use pd_base::mutants::{self, Mutant};
+use pd_kit::memory::journal::{Fault, MemoryStore, Op, OpKind, SeededFaults};
+use pd_store::journal::{AppendResult, Error, FailureKind, JournalStore, ReadResult, Seq};
 
 use super::stores::{entry, fill, journal_name, paused_clock, read_all};
 

@@ -5,18 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pd::domain::time::Timestamp;
-use pd::journal::cassandra::Namespace;
-use pd::journal::sqlite::Options;
-use pd::journal::{
+use pd_base::time::Timestamp;
+use pd_store::cassandra::journal::Namespace;
+use pd_store::journal::{
     AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq, Snapshot,
 };
+use pd_store::sqlite::journal::Options;
 use proptest::prelude::*;
 use uuid::Uuid;
 
-use crate::cassandra::{self, OnCluster};
-
 use super::stores::{entry, journal_name, memory, memory_with_faults, noise, open, retrying};
+use crate::cassandra::{self, OnCluster};
 
 /// One operation. Slots are relative to the journal's present end, so that most of them are valid.
 #[derive(Clone, Debug)]

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use pd::clock::SystemClock;
-use pd::journal::sqlite::{BackupError, OpenError, Options, SqliteStore, copy_file};
-use pd::journal::{
+use pd_base::clock::SystemClock;
+use pd_store::journal::{
     AppendResult, Entry, Error, Extent, FailureKind, JournalStore, ReadResult, SEGMENT_SLOTS, Seq,
 };
+use pd_store::sqlite::journal::{BackupError, OpenError, Options, SqliteStore, copy_file};
 use rusqlite::Connection;
 
 use super::stores::{entry, fill, journal_name, noise, open, read_all};
@@ -34,12 +34,12 @@ async fn populate(store: &Arc<dyn JournalStore>) {
     assert_eq!(store.close(&journal_name("d")).await, Ok(Seq(3)));
     assert_eq!(store.drop_closed(&journal_name("d")).await, Ok(()));
     assert_eq!(store.put_snapshot_part(&journal_name("a"), Seq(9), 0, noise(1, 100)).await, Ok(()));
-    let sealed = pd::journal::Snapshot {
+    let sealed = pd_store::journal::Snapshot {
         at: Seq(9),
         previous: uuid::Uuid::from_u128(4),
         parts: 1,
         digest: [7; 32],
-        taken_at: pd::domain::time::Timestamp::from_millis(5),
+        taken_at: pd_base::time::Timestamp::from_millis(5),
     };
     assert_eq!(store.seal_snapshot(&journal_name("a"), sealed).await, Ok(()));
 }

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
-use pd::journal::sqlite::{Options, SqliteStore};
-use pd::journal::{AppendResult, Error, Extent, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq};
+use pd_store::journal::{
+    AppendResult, Error, Extent, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq,
+};
+use pd_store::sqlite::journal::{Options, SqliteStore};
 
 use super::stores::{entry, fill, journal_name, open, read_all};
 use crate::cassandra::{another_session, journal, namespace, store};

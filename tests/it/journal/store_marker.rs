@@ -1,9 +1,9 @@
 //! The markers of a store that is being copied, or was moved.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use pd::domain::time::Timestamp;
-use pd::journal::memory::MemoryStore;
-use pd::journal::{JournalName, JournalStore as _, StoreMarker, StoreUnusable, find_unusable};
+use pd_base::time::Timestamp;
+use pd_kit::memory::journal::MemoryStore;
+use pd_store::journal::{JournalName, JournalStore as _, StoreMarker, StoreUnusable, find_unusable};
 use uuid::Uuid;
 
 #[tokio::test]

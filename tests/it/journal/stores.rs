@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use pd::clock::{Clock, SharedClock, SystemClock};
-use pd::domain::time::Timestamp;
-use pd::journal::cassandra::CassandraJournalStore;
-use pd::journal::memory::{Fault, FaultPlan, MemoryStore, Op, SeededFaults};
-use pd::journal::sqlite::{Options, SqliteStore};
-use pd::journal::{AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot};
+use pd_base::clock::{Clock, SharedClock, SystemClock};
+use pd_base::time::Timestamp;
+use pd_kit::memory::journal::{Fault, FaultPlan, MemoryStore, Op, SeededFaults};
+use pd_store::cassandra::journal::CassandraJournalStore;
+use pd_store::journal::{
+    AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot,
+};
+use pd_store::sqlite::journal::{Options, SqliteStore};
 use tempfile::TempDir;
 use uuid::Uuid;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use pd::domain::time::Timestamp;
-use pd::journal::{
+use pd_base::time::Timestamp;
+use pd_store::journal::{
     AppendResult, ENTRY_BYTES_MAX, Error, Extent, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq,
     Snapshot,
 };

@@ -1,10 +1,10 @@
 //! What PagerDuty's clients and agents rely on.
 
+use pd_kit::doubles::http::Server;
+use pd_kit::rig::event;
 use serde_json::json;
 
 use super::{LIMIT, has, incident, run, start};
-use crate::doubles::http::Server;
-use crate::rig::event;
 
 #[test]
 fn clients_get_pagerduty_s_answers() {

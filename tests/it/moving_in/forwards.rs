@@ -1,10 +1,10 @@
 //! Forwards: formats, order, failures and loops.
 
+use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
 
 use super::{LIMIT, ends, has, incident, run, start};
-use crate::doubles::http::{Reply, Server};
-use crate::rig::{Rig, event};
 
 fn forward(rig: &Rig, to: &str, url: &str, key: &str) {
     run(rig, &format!("echo {key} | pd forward create default {to} {url} --key-file -"));

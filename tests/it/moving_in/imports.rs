@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use pd_kit::doubles::accounts::{Size, Source, grafana, opsgenie, pagerduty};
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-use super::sources::{Size, Source, grafana, opsgenie, pagerduty};
 use super::{LIMIT, ends, has, incident, run, start};
-use crate::rig::Rig;
 
 const SIZE: Size = Size { users: 105, schedules: 4, services: 3 };
 const PARTLY: i32 = 7;

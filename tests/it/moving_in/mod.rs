@@ -6,13 +6,11 @@ mod forwards;
 mod imports;
 mod reports;
 mod setup;
-mod sources;
 
 use std::time::Duration;
 
+use pd_kit::rig::Rig;
 use serde_json::{Value, json};
-
-use crate::rig::Rig;
 
 const LIMIT: Duration = Duration::from_secs(60);
 

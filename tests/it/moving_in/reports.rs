@@ -1,11 +1,11 @@
 //! Reports, ratings, and rules on trial and in shadow.
 
+use pd_kit::doubles::http::Server;
+use pd_kit::rig::Rig;
+use pd_kit::rig::http::Connection;
 use serde_json::json;
 
 use super::{LIMIT, has, incident, run, start, start_with};
-use crate::doubles::http::Server;
-use crate::rig::Rig;
-use crate::rig::http::Connection;
 
 fn page(rig: &Rig, number: u64, key: &str) {
     rig.trigger(key);

@@ -1,8 +1,9 @@
 //! Set-up by commands and by questions.
 
+use pd_kit::doubles::http::Server;
+use pd_kit::rig::screen::Screen;
+
 use super::{LIMIT, ends, has, run, start};
-use crate::doubles::http::Server;
-use crate::rig::screen::Screen;
 
 const USERS: &str = "for it in eve bob cleo; do pd user create $it@example.org; done";
 

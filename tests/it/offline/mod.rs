@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd::archive::sqlite::SqliteArchive;
-use pd::archive::{Archive as _, Filter};
-use pd::clock::{SharedClock, SystemClock};
-use pd::daemon::config::Config;
-use pd::incidents::Incidents;
-use pd::journal::sqlite::{Options, SqliteStore, copy_file};
-use pd::journal::{JournalName, JournalStore};
-use pd::offline::{self, Error, Installation, JournalQuery, RESTORED};
-use pd::stage::Replica;
+use pd_base::clock::{SharedClock, SystemClock};
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::stage::Replica;
+use pd_server::config::Config;
+use pd_server::offline::{self, Error, Installation, JournalQuery, RESTORED};
+use pd_store::archive::{Archive as _, Filter};
+use pd_store::journal::{JournalName, JournalStore};
+use pd_store::sqlite::archive::SqliteArchive;
+use pd_store::sqlite::journal::{Options, SqliteStore, copy_file};
 use serde_json::Value;
 
 use crate::purge::fixture::Fixture;
@@ -178,7 +178,7 @@ async fn recovery_goes_on_with_what_is_new_in_an_older_store() {
     assert_eq!(findings(&of, false), []);
 
     // The doors' store is lost and replaced by an older copy, which lacks `b` and `c`. Then `d` arrives.
-    bench.env.doors = Arc::new(pd::journal::memory::MemoryStore::new().handle(0));
+    bench.env.doors = Arc::new(pd_kit::memory::journal::MemoryStore::new().handle(0));
     for suffix in ["", "-wal", "-shm"] {
         drop(fs::remove_file(path(&format!("doors.db{suffix}"))));
     }
@@ -186,7 +186,7 @@ async fn recovery_goes_on_with_what_is_new_in_an_older_store() {
     bench.env.doors = open(path("doors.db"));
     bench.clock.advance(Duration::from_secs(1));
     bench.accept("trigger", &["d"]).await;
-    bench.env.doors = Arc::new(pd::journal::memory::MemoryStore::new().handle(0));
+    bench.env.doors = Arc::new(pd_kit::memory::journal::MemoryStore::new().handle(0));
 
     let log = JournalName::door_events(bench.door);
     let expected = vec![(
@@ -199,7 +199,7 @@ async fn recovery_goes_on_with_what_is_new_in_an_older_store() {
     let in_use = offline::recover(&of, true).unwrap_err();
     assert!(in_use.hint().is_some(), "{in_use}");
 
-    bench.env.incidents = Arc::new(pd::journal::memory::MemoryStore::new().handle(0));
+    bench.env.incidents = Arc::new(pd_kit::memory::journal::MemoryStore::new().handle(0));
     bench.env.notify = Arc::clone(&bench.env.incidents);
     drop(stages);
     assert_eq!(findings(&of, true), expected);

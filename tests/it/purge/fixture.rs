@@ -7,25 +7,25 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use pd::archive::Archive;
-use pd::archive::memory::MemoryArchive;
-use pd::clock::{Clock, SharedClock};
-use pd::domain::command::{Actor, Bootstrap, Command, NewUser, Operation};
-use pd::domain::event::EventAddress;
-use pd::domain::id::IdKey;
-use pd::domain::incidents::input::Input;
-use pd::domain::service::RoutingKey;
-use pd::domain::time::Timestamp;
-use pd::domain::user::Role;
-use pd::door::{self, Head, RawEvents};
-use pd::ids::{Ids as _, SystemIds};
-use pd::incidents::Incidents;
-use pd::journal::{AppendResult, Entry, JournalName, JournalStore, ReadResult, Seq};
-use pd::keyring::Keyring;
-use pd::notify::stage::Notify;
-use pd::pacer::{self, Job, Pacer, Statuses};
-use pd::purge::{self, Deps, Settings};
-use pd::stage::{Body, Cursor, Handle, ProcessEnv, Replica, Stage, Status, Wakeup};
+use pd_base::clock::{Clock, SharedClock};
+use pd_base::ids::{Ids as _, SystemIds};
+use pd_base::time::Timestamp;
+use pd_domain::command::{Actor, Bootstrap, Command, NewUser, Operation};
+use pd_domain::event::EventAddress;
+use pd_domain::id::IdKey;
+use pd_domain::incidents::input::Input;
+use pd_domain::service::RoutingKey;
+use pd_domain::user::Role;
+use pd_kit::memory::archive::MemoryArchive;
+use pd_pipeline::door::{self, Head, RawEvents};
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::keyring::Keyring;
+use pd_pipeline::notify::stage::Notify;
+use pd_pipeline::pacer::{self, Job, Pacer, Statuses};
+use pd_pipeline::purge::{self, Deps, Settings};
+use pd_pipeline::stage::{Body, Cursor, Handle, ProcessEnv, Replica, Stage, Status, Wakeup};
+use pd_store::archive::Archive;
+use pd_store::journal::{AppendResult, Entry, JournalName, JournalStore, ReadResult, Seq};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -257,7 +257,8 @@ impl Fixture {
         let (facts, _) = Incidents::decide(&self.incidents.state, &inputs, self.clock.now());
         let body = Body { cursors, dropped: Vec::new(), facts }.encode();
         let log = JournalName::incidents();
-        let entry = self.append(&*Arc::clone(&self.env.incidents), &log, pd::stage::FORMAT, body).await;
+        let entry =
+            self.append(&*Arc::clone(&self.env.incidents), &log, pd_pipeline::stage::FORMAT, body).await;
         self.incidents.apply(&log, &entry).unwrap();
         self.publish.incidents.send_replace(Arc::new(self.incidents.clone()));
         self.publish.state.send_replace(Arc::clone(&self.incidents.state));
@@ -273,7 +274,7 @@ impl Fixture {
         }
         .encode();
         let log = JournalName::notify();
-        let entry = self.append(&*Arc::clone(&self.env.notify), &log, pd::stage::FORMAT, body).await;
+        let entry = self.append(&*Arc::clone(&self.env.notify), &log, pd_pipeline::stage::FORMAT, body).await;
         self.notify.apply(&log, &entry).unwrap();
         self.publish.notify.send_replace(Arc::new(self.notify.clone()));
     }

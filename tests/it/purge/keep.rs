@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd::archive::{Archive as _, Filter};
-use pd::domain::id::IncidentNumber;
-use pd::domain::incidents::input::Input;
-use pd::journal::memory::MemoryStore;
-use pd::journal::{JournalName, JournalStore};
+use pd_domain::id::IncidentNumber;
+use pd_domain::incidents::input::Input;
+use pd_kit::memory::journal::MemoryStore;
+use pd_store::archive::{Archive as _, Filter};
+use pd_store::journal::{JournalName, JournalStore};
 use uuid::Uuid;
 
 use super::fixture::Fixture;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use pd::clock::{Clock as _, SharedClock};
-use pd::ids::SystemIds;
-use pd::journal::memory::{Fault, MemoryStore, Op};
-use pd::journal::{JournalName, JournalStore};
-use pd::pacer::{Error, Job, Pace, Pacer, Settings};
+use pd_base::clock::{Clock as _, SharedClock};
+use pd_base::ids::SystemIds;
+use pd_kit::memory::journal::{Fault, MemoryStore, Op};
+use pd_pipeline::pacer::{Error, Job, Pace, Pacer, Settings};
+use pd_store::journal::{JournalName, JournalStore};
 use tokio_util::sync::CancellationToken;
 
 use super::fixture::TestClock;

@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pd::journal::memory::{Fault, MemoryStore, Op};
-use pd::journal::{JournalName, JournalStore, Seq, Snapshot};
-use pd::stage::Replica;
+use pd_kit::memory::journal::{Fault, MemoryStore, Op};
+use pd_pipeline::stage::Replica;
+use pd_store::journal::{JournalName, JournalStore, Seq, Snapshot};
 use tokio::sync::Notify as Signal;
 
 use super::fixture::Fixture;
@@ -42,7 +42,7 @@ async fn a_snapshot_is_what_a_replay_gives() {
     let snapshots = bench.env.incidents.snapshots(&log).await.unwrap();
     assert_eq!(snapshots.len(), 1);
     assert!(snapshots[0].parts > 1, "several parts");
-    let mut replay = Replica::<pd::incidents::Incidents>::default();
+    let mut replay = Replica::<pd_pipeline::incidents::Incidents>::default();
     while replay.follow(&*bench.env.incidents, &log).await.unwrap() {}
     assert!(bench.incidents.lines().eq(replay.lines()));
 }
@@ -178,7 +178,7 @@ async fn a_crash_at_any_step_loses_nothing_that_is_needed() {
     for log in [JournalName::door_events(old), JournalName::door_commands(old)] {
         bench.env.doors.close(&log).await.unwrap();
     }
-    bench.decide(vec![pd::domain::incidents::input::Input::DoorDrained { door: old }], Vec::new()).await;
+    bench.decide(vec![pd_domain::incidents::input::Input::DoorDrained { door: old }], Vec::new()).await;
     bench.door = bench.open_door(bench.env.process).await;
     append_events(&mut bench, 300).await;
     bench.clock.advance(DAY);

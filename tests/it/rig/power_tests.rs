@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
-use super::power::{SyncTracker, Unsynced, compile};
+use pd_kit::rig::power::{SyncTracker, Unsynced, compile};
 
 fn build_test_program() -> PathBuf {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
@@ -32,7 +32,7 @@ fn run(folder: &Path, script: &str, unsynced: Unsynced) {
 /// The files in `folder`, as `name=<byte>*<count>…`, sorted by name.
 fn content(folder: &Path) -> String {
     let mut shown = Vec::new();
-    for name in super::power::list_files(folder) {
+    for name in pd_kit::rig::power::list_files(folder) {
         let mut runs: Vec<(u8, usize)> = Vec::new();
         for byte in std::fs::read(folder.join(&name)).unwrap() {
             match runs.last_mut() {

@@ -1,7 +1,8 @@
 //! Tests of the rig that need no server.
 
-use super::poll;
 use std::time::Duration;
+
+use pd_kit::rig::poll;
 
 #[test]
 fn a_condition_is_waited_for_within_bounds() {

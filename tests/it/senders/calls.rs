@@ -1,8 +1,9 @@
 //! Calls to a team's number.
 
+use pd_kit::doubles::twilio::{NUMBER, Server, TOKEN, post};
+use pd_kit::rig::Rig;
+
 use super::{add_team, expect_incidents, expect_output};
-use crate::doubles::twilio::{NUMBER, Server, TOKEN, post};
-use crate::rig::Rig;
 
 /// The URL in an attribute of Twilio's instructions.
 fn url(instructions: &str, name: &str) -> String {

@@ -3,11 +3,12 @@
 use std::io::BufReader;
 use std::sync::Arc;
 
+use pd_kit::doubles::smtp::Server;
+use pd_kit::rig::Rig;
+use pd_kit::rig::disk_faults::DiskFaults;
+use pd_kit::rig::smtp::{CONFIG, Client};
+
 use super::{SOON, add_team, expect_arrivals, expect_incidents, expect_output, path};
-use crate::doubles::smtp::Server;
-use crate::rig::Rig;
-use crate::rig::disk_faults::DiskFaults;
-use crate::rig::smtp::{CONFIG, Client};
 
 const DB: &str = "db@pd.example.org";
 

@@ -9,8 +9,8 @@ mod webhooks;
 
 use std::time::Duration;
 
-use crate::rig::http::{Connection, Response};
-use crate::rig::{Rig, poll};
+use pd_kit::rig::http::{Connection, Response};
+use pd_kit::rig::{Rig, poll};
 
 const SOON: Duration = Duration::from_secs(60);
 

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use pd::clock::{Clock as _, SystemClock};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::rig::Rig;
+use pd_kit::rig::http::{Connection, Response};
 use serde_json::{Value, json};
 
 use super::{add_team, expect_arrivals, expect_incidents, expect_output, post};
-use crate::rig::Rig;
-use crate::rig::http::{Connection, Response};
 
 const KEY: &str = "0a1b2c3d-0000-4000-8000-00000000cafe";
 
@@ -135,7 +135,7 @@ fn aliases_are_shared_among_opsgenies_senders_only() {
 
 #[test]
 fn responders_decide_who_is_paged() {
-    let relay = crate::doubles::smtp::Server::start();
+    let relay = pd_kit::doubles::smtp::Server::start();
     let rig = Rig::start_with(&relay.config());
     rig.add_integration(&["opsgenie", "--key", KEY]);
     add_team(&rig);

@@ -1,9 +1,9 @@
 //! Events v1, the Nagios plug-in, and change events.
 
+use pd_kit::rig::{Rig, event};
 use serde_json::json;
 
 use super::{expect_incidents, expect_output, post};
-use crate::rig::{Rig, event};
 
 #[test]
 fn old_senders_share_their_keys_with_new_ones() {

@@ -1,13 +1,13 @@
 //! Webhooks, their signatures, and `pd integration`.
 
 use aws_lc_rs::hmac;
-use pd::clock::{Clock as _, SystemClock};
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::rig::disk_faults::DiskFaults;
+use pd_kit::rig::{Rig, event};
 use serde_json::{Value, json};
 
 use super::{SOON, expect_arrivals, expect_incidents, expect_output, path, post};
-use crate::doubles::http::{Reply, Server};
-use crate::rig::disk_faults::DiskFaults;
-use crate::rig::{Rig, event};
 
 fn body(name: &str) -> String {
     std::fs::read_to_string(path(&format!("tests/senders/{name}.json"))).unwrap()
@@ -64,7 +64,7 @@ fn with_a_secret_only_signed_requests_count() {
     let mut rig = Rig::start();
     let file = rig.secret_file("secret", "S3cret\n");
     let sign = |secret: &str, text: &str| {
-        pd::keyring::hex(
+        pd_pipeline::keyring::hex(
             hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), text.as_bytes()).as_ref(),
         )
     };

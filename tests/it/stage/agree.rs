@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pd::archive::memory::MemoryArchive;
-use pd::domain::command::CommandResult;
-use pd::domain::time::Timestamp;
-use pd::ingest::SubmitError;
-use pd::journal::memory::NoFaults;
-use pd::journal::{Entry, JournalName, JournalStore as _, Seq, Snapshot};
-use pd::pacer::{self, Pacer};
-use pd::purge;
-use pd::stage::{Error, InputPosition, Lanes, NoCrashMarker, PeerSettings, SourceInput, Stage};
+use pd_base::time::Timestamp;
+use pd_domain::command::CommandResult;
+use pd_kit::memory::archive::MemoryArchive;
+use pd_kit::memory::journal::NoFaults;
+use pd_pipeline::ingest::SubmitError;
+use pd_pipeline::pacer::{self, Pacer};
+use pd_pipeline::purge;
+use pd_pipeline::stage::{Error, InputPosition, Lanes, NoCrashMarker, PeerSettings, SourceInput, Stage};
+use pd_store::journal::{Entry, JournalName, JournalStore as _, Seq, Snapshot};
 use serde::{Deserialize, Serialize};
 
 use super::counting_stage::{self, CountingStage, Line, Record, State};
@@ -201,7 +201,8 @@ async fn a_process_whose_state_differs_stops_and_still_accepts() {
     journal.seal_snapshot(&log, snapshot).await.unwrap();
     let failure = run_snapshot_job(&fleet, other).await.unwrap_err().to_string();
     assert!(failure.contains("differs from the snapshot"), "{failure}");
-    let stopped = |status: pd::stage::Status| status.stopped && status.blocked == Some(failure.clone());
+    let stopped =
+        |status: pd_pipeline::stage::Status| status.stopped && status.blocked == Some(failure.clone());
     let process = &fleet.processes[&other];
     fleet
         .fixture

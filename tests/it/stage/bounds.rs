@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use pd::journal::memory::{Fault, NoFaults, Op};
-use pd::journal::{ENTRY_BYTES_MAX, JournalName};
+use pd_kit::memory::journal::{Fault, NoFaults, Op};
+use pd_store::journal::{ENTRY_BYTES_MAX, JournalName};
 
 use super::fixture::{Fixture, is_own_append};
 

@@ -4,9 +4,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use pd::domain::time::Timestamp;
-use pd::journal::{Entry, JournalName, Seq};
-use pd::stage::{Body, Error, InputPosition, Lanes, SourceInput, Stage};
+use pd_base::time::Timestamp;
+use pd_pipeline::stage::{Body, Error, InputPosition, Lanes, SourceInput, Stage};
+use pd_store::journal::{Entry, JournalName, Seq};
 use serde::{Deserialize, Serialize};
 
 /// An input. The first word of a line says what it does: `quiet` leads to no fact; `boom` makes the rules panic; `doom`

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use pd::ids::Ids as _;
-use pd::journal::memory::{NoFaults, SeededFaults};
-use pd::stage::FORMAT;
+use pd_base::ids::Ids as _;
+use pd_kit::memory::journal::{NoFaults, SeededFaults};
+use pd_pipeline::stage::FORMAT;
 
 use super::fixture::{Fixture, SeededIds};
 

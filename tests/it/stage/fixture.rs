@@ -6,14 +6,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use pd::clock::{SharedClock, VirtualClock};
-use pd::domain::time::Timestamp;
-use pd::ids::{Ids, SharedIds};
-use pd::journal::memory::{FaultPlan, MemoryStore, Op, OpKind};
-use pd::journal::{AppendResult, Entry, JournalName, JournalStore as _, ReadResult, Seq};
-use pd::stage::{
+use pd_base::clock::{SharedClock, VirtualClock};
+use pd_base::ids::{Ids, SharedIds};
+use pd_base::time::Timestamp;
+use pd_kit::memory::journal::{FaultPlan, MemoryStore, Op, OpKind};
+use pd_pipeline::stage::{
     self, Body, CrashMarker, Handle, Loop, NoCrashMarker, Replica, Settings, Stage, WakeReason, Wakeup,
 };
+use pd_store::journal::{AppendResult, Entry, JournalName, JournalStore as _, ReadResult, Seq};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -88,7 +88,7 @@ impl Fixture {
 
     /// The environment of a process, and what shuts it down.
     pub(super) fn process_env(&self, process: u32) -> (stage::ProcessEnv, CancellationToken) {
-        let journal = || Arc::new(self.store.handle(process)) as Arc<dyn pd::journal::JournalStore>;
+        let journal = || Arc::new(self.store.handle(process)) as Arc<dyn pd_store::journal::JournalStore>;
         let shutdown = CancellationToken::new();
         let world = stage::ProcessEnv {
             clock: Arc::clone(&self.clock),
@@ -211,7 +211,7 @@ impl Fixture {
 }
 
 fn except_sender(mut plan: impl FaultPlan) -> impl FaultPlan {
-    use pd::journal::memory::Fault;
+    use pd_kit::memory::journal::Fault;
     move |op: &Op| if op.process == SENDER { Fault::None } else { plan.next(op) }
 }
 

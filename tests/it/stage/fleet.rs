@@ -5,26 +5,26 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use pd::domain::command::{
+use pd_domain::command::{
     Actor, Command, CommandOutput, CommandResult, IncidentChange, NewContactMethod, NewIncident,
     NotificationRuleFields, Operation, StatusChange,
 };
-use pd::domain::id::{ContactMethodId, UserId};
-use pd::domain::incidents::input::Input;
-use pd::domain::incidents::state::State;
-use pd::domain::notify::NotificationId;
-use pd::domain::service::RoutingKey;
-use pd::domain::user::{Channel, Occasion, Urgency};
-use pd::incidents::Incidents;
-use pd::ingest::{self, Admission, CommandIntake, LatestState, Limits, SubmitError, Writer};
-use pd::journal::{JournalName, Seq};
-use pd::keyring::Keyring;
-use pd::notify::compose::Links;
-use pd::notify::sender::{Deps, sender};
-use pd::notify::stage::Notify;
-use pd::notify::transport::{Message, Outcome, Transport};
-use pd::overload::StageProgress;
-use pd::stage::{Handle, Loop, NoCrashMarker, PeerSettings, Settings, Sharing, Wakeup, WorkKind};
+use pd_domain::id::{ContactMethodId, UserId};
+use pd_domain::incidents::input::Input;
+use pd_domain::incidents::state::State;
+use pd_domain::notify::NotificationId;
+use pd_domain::service::RoutingKey;
+use pd_domain::user::{Channel, Occasion, Urgency};
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::ingest::{self, Admission, CommandIntake, LatestState, Limits, SubmitError, Writer};
+use pd_pipeline::keyring::Keyring;
+use pd_pipeline::notify::compose::Links;
+use pd_pipeline::notify::sender::{Deps, sender};
+use pd_pipeline::notify::stage::Notify;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
+use pd_pipeline::overload::StageProgress;
+use pd_pipeline::stage::{Handle, Loop, NoCrashMarker, PeerSettings, Settings, Sharing, Wakeup, WorkKind};
+use pd_store::journal::{JournalName, Seq};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;

@@ -3,9 +3,9 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pd::journal::Seq;
-use pd::journal::memory::NoFaults;
-use pd::stage::{CrashMarker, InputPosition, Suspects};
+use pd_kit::memory::journal::NoFaults;
+use pd_pipeline::stage::{CrashMarker, InputPosition, Suspects};
+use pd_store::journal::Seq;
 
 use super::counting_stage::{Fact, Line};
 use super::fixture::{Fixture, eager_settings};

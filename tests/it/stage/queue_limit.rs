@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use pd::clock::SharedClock;
-use pd::domain::incidents::state::State;
-use pd::domain::service::RoutingKey;
-use pd::ingest::{self, Admission, LatestState, Limits, Writer};
-use pd::journal::memory::{Fault, Op, OpKind};
-use pd::journal::{JournalName, Seq};
-use pd::mutants::{self, Mutant};
-use pd::overload::{Pressure, StageProgress};
+use pd_base::clock::SharedClock;
+use pd_base::mutants::{self, Mutant};
+use pd_domain::incidents::state::State;
+use pd_domain::service::RoutingKey;
+use pd_kit::memory::journal::{Fault, Op, OpKind};
+use pd_pipeline::ingest::{self, Admission, LatestState, Limits, Writer};
+use pd_pipeline::overload::{Pressure, StageProgress};
+use pd_store::journal::{JournalName, Seq};
 
 use super::door::deps;
 use super::fixture::Fixture;

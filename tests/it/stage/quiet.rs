@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use pd::journal::JournalName;
-use pd::journal::memory::NoFaults;
-use pd::stage::{NoCrashMarker, WakeReason};
+use pd_kit::memory::journal::NoFaults;
+use pd_pipeline::stage::{NoCrashMarker, WakeReason};
+use pd_store::journal::JournalName;
 
 use super::counting_stage::CountingStage;
 use super::fixture::{Fixture, Running, eager_settings};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use pd::journal::JournalName;
-use pd::journal::memory::{Fault, NoFaults, Op, OpKind, SeededFaults};
+use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind, SeededFaults};
+use pd_store::journal::JournalName;
 
 use super::fixture::{Fixture, is_own_append};
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use pd::domain::incidents::state::State;
-use pd::ingest::{self, Admission, LatestState, Limits, Writer};
-use pd::journal::memory::{Fault, NoFaults, Op, OpKind};
-use pd::journal::{JournalName, JournalStore as _, Seq};
-use pd::overload::StageProgress;
-use pd::stage::{NoCrashMarker, Settings};
+use pd_domain::incidents::state::State;
+use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind};
+use pd_pipeline::ingest::{self, Admission, LatestState, Limits, Writer};
+use pd_pipeline::overload::StageProgress;
+use pd_pipeline::stage::{NoCrashMarker, Settings};
+use pd_store::journal::{JournalName, JournalStore as _, Seq};
 
 use super::door::deps;
 use super::fixture::{Fixture, is_own_append};

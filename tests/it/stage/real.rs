@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd::domain::command::{Actor, Bootstrap, Command, NewUser, Operation};
-use pd::domain::id::IdKey;
-use pd::domain::incidents::input::Input;
-use pd::domain::service::RoutingKey;
-use pd::domain::user::Role;
-use pd::door::{self, DoorRegistration, Head};
-use pd::ids::Ids as _;
-use pd::incidents::Incidents;
-use pd::journal::JournalName;
-use pd::journal::memory::{NoFaults, SeededFaults};
-use pd::keyring::Keyring;
-use pd::stage::{NoCrashMarker, WakeReason, Wakeup};
+use pd_base::ids::Ids as _;
+use pd_domain::command::{Actor, Bootstrap, Command, NewUser, Operation};
+use pd_domain::id::IdKey;
+use pd_domain::incidents::input::Input;
+use pd_domain::service::RoutingKey;
+use pd_domain::user::Role;
+use pd_kit::memory::journal::{NoFaults, SeededFaults};
+use pd_pipeline::door::{self, DoorRegistration, Head};
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::keyring::Keyring;
+use pd_pipeline::stage::{NoCrashMarker, WakeReason, Wakeup};
+use pd_store::journal::JournalName;
 use uuid::Uuid;
 
 use super::fixture::{Fixture, Running, SeededIds, eager_settings};
@@ -72,7 +72,7 @@ async fn open_door(world: &Fixture, door: Uuid) {
 async fn trigger(world: &Fixture, door: Uuid, routing_key: RoutingKey, keys: &[String]) {
     let mut batch = Vec::new();
     for key in keys {
-        let body = crate::rig::event(routing_key.as_str(), "trigger", key).to_string();
+        let body = pd_kit::rig::event(routing_key.as_str(), "trigger", key).to_string();
         let (id, at) = (world.ids.uuid(world.clock.now()), world.clock.now());
         let head = Head { id, at, len: body.len(), ..Head::default() };
         door::encode(&head, body.as_bytes(), &mut batch);

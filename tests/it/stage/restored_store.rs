@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use pd::journal::memory::{MemoryStore, NoFaults};
-use pd::journal::{
+use pd_kit::memory::journal::{MemoryStore, NoFaults};
+use pd_pipeline::stage::{Error, NoCrashMarker, PeerSettings, Replica, snapshot_digest};
+use pd_store::journal::{
     AppendResult, Entry, JournalName, JournalStore as _, ReadResult, SEGMENT_SLOTS, Seq, Snapshot,
 };
-use pd::stage::{Error, NoCrashMarker, PeerSettings, Replica, snapshot_digest};
 
 use super::counting_stage::CountingStage;
 use super::fixture::{Fixture, Running, SENDER, eager_settings};
@@ -61,8 +61,8 @@ async fn a_restored_store_stops_the_next_start() {
 }
 
 /// A store whose door holds only the first `keep` entries.
-async fn door_of_backup(world: &Fixture, keep: usize) -> pd::journal::memory::MemoryStore {
-    let older = pd::journal::memory::MemoryStore::new();
+async fn door_of_backup(world: &Fixture, keep: usize) -> pd_kit::memory::journal::MemoryStore {
+    let older = pd_kit::memory::journal::MemoryStore::new();
     for (at, entry) in world.entries(&world.door).await.into_iter().take(keep).enumerate() {
         older.handle(SENDER).append(&world.door, Seq(at as u64), entry).await.unwrap();
     }
@@ -70,7 +70,7 @@ async fn door_of_backup(world: &Fixture, keep: usize) -> pd::journal::memory::Me
 }
 
 /// The error that stops a stage whose doors are in that store.
-async fn error_with_doors(world: &Fixture, doors: pd::journal::memory::MemoryStore) -> Error {
+async fn error_with_doors(world: &Fixture, doors: pd_kit::memory::journal::MemoryStore) -> Error {
     let (mut process, _) = world.process_env(1);
     process.doors = std::sync::Arc::new(doors.handle(1));
     let running = world
@@ -87,8 +87,10 @@ async fn a_store_that_was_restored_and_written_to_stops_the_next_start() {
     feed_and_count(&world, &running, 0..4).await;
     running.stop().await;
     let doors = door_of_backup(&world, 3).await;
-    let other =
-        pd::journal::Entry { id: uuid::Uuid::from_u128(99), ..world.entries(&world.door).await[3].clone() };
+    let other = pd_store::journal::Entry {
+        id: uuid::Uuid::from_u128(99),
+        ..world.entries(&world.door).await[3].clone()
+    };
     doors.handle(SENDER).append(&world.door, Seq(3), other).await.unwrap();
     match error_with_doors(&world, doors).await {
         Error::CursorMismatch { found, .. } => {
@@ -117,8 +119,8 @@ async fn a_store_that_is_restored_under_a_running_stage_stops_it() {
 async fn a_stage_whose_own_journal_is_shorter_than_it_knows_stops() {
     let world = Fixture::new(4, NoFaults);
     let (process, _) = world.process_env(1);
-    let own = pd::journal::memory::MemoryStore::new();
-    let process = pd::stage::ProcessEnv { incidents: std::sync::Arc::new(own.handle(1)), ..process };
+    let own = pd_kit::memory::journal::MemoryStore::new();
+    let process = pd_pipeline::stage::ProcessEnv { incidents: std::sync::Arc::new(own.handle(1)), ..process };
     let running = world
         .run_stage(process, || world.tally(), eager_settings(), || Box::new(NoCrashMarker))
         .await
@@ -169,7 +171,7 @@ async fn an_entry_of_a_newer_release_stops_the_stage() {
 async fn regrown_under(world: &Fixture, more: u64) -> (Running<CountingStage>, MemoryStore, Seq) {
     let own = MemoryStore::new();
     let (process, _) = world.process_env(1);
-    let process = pd::stage::ProcessEnv { incidents: std::sync::Arc::new(own.handle(1)), ..process };
+    let process = pd_pipeline::stage::ProcessEnv { incidents: std::sync::Arc::new(own.handle(1)), ..process };
     let settings = shared_settings(PeerSettings::default());
     let running =
         world.run_stage(process, || world.tally(), settings, || Box::new(NoCrashMarker)).await.unwrap();

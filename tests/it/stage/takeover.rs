@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pd::clock::SharedClock;
-use pd::journal::memory::{Fault, NoFaults, Op, OpKind};
-use pd::journal::{JournalName, JournalStore as _, SEGMENT_SLOTS, Seq};
-use pd::stage::{NoCrashMarker, PeerSettings, Replica, Settings, Sharing, WorkKind};
+use pd_base::clock::SharedClock;
+use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind};
+use pd_pipeline::stage::{NoCrashMarker, PeerSettings, Replica, Settings, Sharing, WorkKind};
+use pd_store::journal::{JournalName, JournalStore as _, SEGMENT_SLOTS, Seq};
 use tokio::sync::watch;
 
 use super::counting_stage::CountingStage;
@@ -425,7 +425,7 @@ async fn a_store_that_was_restored_stops_every_process() {
     wait_until_counted(&world, &two, &names).await;
     world.store.restore(&backup);
     for running in [one, two] {
-        assert!(matches!(running.stopped().await, pd::stage::Error::CursorMismatch { .. }));
+        assert!(matches!(running.stopped().await, pd_pipeline::stage::Error::CursorMismatch { .. }));
     }
 }
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use pd::domain::command::CommandResult;
-use pd::domain::user::Channel;
-use pd::journal::memory::NoFaults;
+use pd_domain::command::CommandResult;
+use pd_domain::user::Channel;
+use pd_kit::memory::journal::NoFaults;
 
 use super::fixture::Fixture;
 use super::fleet::{Fleet, TransportMode};

@@ -3,10 +3,9 @@
 use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
 
+use pd_kit::cluster::{Datacenter, shared};
+use pd_kit::rig::Rig;
 use serde_json::Value;
-
-use crate::cluster::{Datacenter, shared};
-use crate::rig::Rig;
 
 /// How long an incident may take to appear.
 const INCIDENT_TIMEOUT: Duration = Duration::from_secs(60);

@@ -5,21 +5,23 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use pd::archive::cassandra::CassandraArchive;
-use pd::archive::sqlite::SqliteArchive;
-use pd::archive::{Archive, Filter, Sort};
-use pd::clock::{SharedClock, SystemClock};
-use pd::config::{Cassandra, StoreUrl, Stores};
-use pd::domain::event::EventAddress;
-use pd::domain::incident::{ClosedIncident, StoredEvent};
-use pd::domain::time::Timestamp;
-use pd::journal::cassandra::{CassandraJournalStore, Namespace};
-use pd::journal::sqlite::{Options, SqliteStore};
-use pd::journal::{AppendResult, Entry, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq, Snapshot};
+use pd_base::clock::{SharedClock, SystemClock};
+use pd_base::config::{Cassandra, StoreUrl, Stores};
+use pd_base::time::Timestamp;
+use pd_domain::event::EventAddress;
+use pd_domain::incident::{ClosedIncident, StoredEvent};
+use pd_kit::archived::{Closed, event};
+use pd_store::archive::{Archive, Filter, Sort};
+use pd_store::cassandra::archive::CassandraArchive;
+use pd_store::cassandra::journal::{CassandraJournalStore, Namespace};
+use pd_store::journal::{
+    AppendResult, Entry, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq, Snapshot,
+};
+use pd_store::sqlite::archive::SqliteArchive;
+use pd_store::sqlite::journal::{Options, SqliteStore};
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 
-use crate::archive::fixture::{Closed, event};
 use crate::purge::fixture::Fixture;
 
 /// Number of entries in the longest journal.

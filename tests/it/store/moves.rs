@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
-use pd::config::Stores;
-use pd::journal::sqlite::{Options, SqliteStore};
-use pd::journal::{JournalName, JournalStore as _, StoreMarker, StoreUnusable, find_unusable};
-use pd::offline::{self, Error, MoveRequest, MoveSummary, Phase, Progress};
+use pd_base::config::Stores;
+use pd_kit::cluster::{Datacenter, Shared, shared};
+use pd_server::offline::{self, Error, MoveRequest, MoveSummary, Phase, Progress};
+use pd_store::journal::{JournalName, JournalStore as _, StoreMarker, StoreUnusable, find_unusable};
+use pd_store::sqlite::journal::{Options, SqliteStore};
 
 use super::content::{create_installation, entry, fill, in_files, log, on_cluster, stores};
-use crate::cluster::{Datacenter, Shared, shared};
 
 fn new_move(from: &Stores, to: &Stores, data: &Path) -> MoveRequest {
     MoveRequest { from: from.clone(), to: to.clone(), data: data.to_owned(), force: false }
@@ -61,7 +61,8 @@ async fn read_marker(data: &Path, file: &str) -> Option<StoreUnusable> {
 }
 
 fn open(data: &Path, file: &str) -> SqliteStore {
-    SqliteStore::open(data.join(file), Options::default(), Arc::new(pd::clock::SystemClock::new())).unwrap()
+    SqliteStore::open(data.join(file), Options::default(), Arc::new(pd_base::clock::SystemClock::new()))
+        .unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -203,9 +204,9 @@ async fn a_destination_that_holds_something_else_is_refused() {
     let doors = open(three.path(), "b-doors.db");
     let name = log("door/aa/commands");
     fill(&doors, &name, 20).await;
-    let odd = pd::journal::Entry { body: "odd".into(), ..entry(20) };
-    doors.append(&name, pd::journal::Seq(20), odd).await.unwrap();
-    doors.append(&name, pd::journal::Seq(21), entry(21)).await.unwrap();
+    let odd = pd_store::journal::Entry { body: "odd".into(), ..entry(20) };
+    doors.append(&name, pd_store::journal::Seq(20), odd).await.unwrap();
+    doors.append(&name, pd_store::journal::Seq(21), entry(21)).await.unwrap();
     drop((doubtful, doors));
     let differs = run(&new_move(&a, &b, three.path())).await.unwrap_err();
     assert!(

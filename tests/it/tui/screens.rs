@@ -1,7 +1,7 @@
 //! All screens except that of incidents, with a server that has something to show on each.
 
-use crate::rig::Rig;
-use crate::rig::screen::Screen;
+use pd_kit::rig::Rig;
+use pd_kit::rig::screen::Screen;
 
 const TEAM: &str = r#"
 [[users]]

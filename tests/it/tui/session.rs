@@ -1,9 +1,8 @@
 //! A session in the terminal UI: filter, acknowledge, undo, lose the server and reconnect.
 
+use pd_kit::rig::Rig;
+use pd_kit::rig::screen::Screen;
 use rustix::process::Signal;
-
-use crate::rig::Rig;
-use crate::rig::screen::Screen;
 
 fn server_with_incidents(keys: &[&str]) -> Rig {
     let rig = Rig::start();
@@ -11,7 +10,7 @@ fn server_with_incidents(keys: &[&str]) -> Rig {
         assert_eq!(rig.trigger(key).status, 202);
     }
     let known = || rig.list("/incidents", "incidents").len() == keys.len();
-    assert!(crate::rig::poll(std::time::Duration::from_secs(40), known), "{}", rig.output());
+    assert!(pd_kit::rig::poll(std::time::Duration::from_secs(40), known), "{}", rig.output());
     rig
 }
 

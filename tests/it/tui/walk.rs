@@ -1,9 +1,8 @@
 //! Checks that the documents' screens are what the real program shows; `PD_UPDATE_README=1` writes them.
 
+use pd_kit::rig::Rig;
+use pd_kit::rig::screen::Screen;
 use serde_json::json;
-
-use crate::rig::Rig;
-use crate::rig::screen::Screen;
 
 const README: &str = "README.md";
 const TERMINAL: &str = "docs/terminal.md";

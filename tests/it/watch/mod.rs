@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::doubles::{http, smtp};
-use crate::rig::Rig;
-use crate::rig::disk_faults::DiskFaults;
+use pd_kit::doubles::{http, smtp};
+use pd_kit::rig::Rig;
+use pd_kit::rig::disk_faults::DiskFaults;
 
 /// A generous limit: the machine may be busy with other tests.
 const TIMEOUT: Duration = Duration::from_secs(90);

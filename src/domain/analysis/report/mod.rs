@@ -9,9 +9,10 @@ use std::collections::BTreeSet;
 pub use self::noise::Noise;
 pub use self::people::{Night, People};
 pub use self::services::{Services, percentile};
-use crate::domain::id::UserId;
-use crate::domain::incident::{Incident, LogEntryKind, NotifyOutcome};
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
+
+use crate::id::UserId;
+use crate::incident::{Incident, LogEntryKind, NotifyOutcome};
 
 /// Each time that a user was paged and a message went out. Further messages of the same page do not count.
 pub fn pages(incident: &Incident) -> Vec<(UserId, Timestamp)> {

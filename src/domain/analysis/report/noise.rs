@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::domain::incident::{Incident, LogEntry, LogEntryKind, ResolveReason, Status};
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
+
+use crate::incident::{Incident, LogEntry, LogEntryKind, ResolveReason, Status};
 
 const AGAIN_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use jiff::civil::{Date, Time};
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 
-use crate::domain::id::UserId;
-use crate::domain::schedule::Span;
-use crate::domain::schedule::absence::merge_spans;
-use crate::domain::schedule::zone::Zone;
-use crate::domain::time::Timestamp;
+use crate::id::UserId;
+use crate::schedule::Span;
+use crate::schedule::absence::merge_spans;
 
 const DAY_SECONDS: u32 = 24 * 60 * 60;
 
@@ -95,7 +95,7 @@ fn on_day_of(zone: &Zone, at: Timestamp, seconds: u32) -> Timestamp {
 #[expect(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
-    use crate::domain::id::ObjectId;
+    use crate::id::ObjectId;
 
     #[test]
     fn each_hour_counts_once_in_its_month_and_kind() {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::domain::incident::{Incident, LogEntryKind, ResolveReason, Status};
+use crate::incident::{Incident, LogEntryKind, ResolveReason, Status};
 
 #[derive(Debug, Default)]
 pub struct Response {

@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::domain::analysis::check::{Finding, FindingKind, Rendered, Why, check as prove, schedules_in_use};
-use crate::domain::analysis::reachability::Reachability;
-use crate::domain::command::Operation;
-use crate::domain::event::EventAction;
-use crate::domain::id::{IdKey, PolicyId, ScheduleId, ServiceId, UserId};
-use crate::domain::incidents::decide::dry_run_event;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::input::Input;
-use crate::domain::incidents::state::State;
-use crate::domain::incidents::tests::script::{run, since_start};
-use crate::domain::incidents::tests::world::{START, World};
-use crate::domain::policy::Target;
-use crate::domain::schedule::Span;
-use crate::domain::user::{Channel, Urgency};
+use crate::analysis::check::{Finding, FindingKind, Rendered, Why, check as prove, schedules_in_use};
+use crate::analysis::reachability::Reachability;
+use crate::command::Operation;
+use crate::event::EventAction;
+use crate::id::{IdKey, PolicyId, ScheduleId, ServiceId, UserId};
+use crate::incidents::decide::dry_run_event;
+use crate::incidents::fact::Fact;
+use crate::incidents::input::Input;
+use crate::incidents::state::State;
+use crate::incidents::tests::script::{run, since_start};
+use crate::incidents::tests::world::{START, World};
+use crate::policy::Target;
+use crate::schedule::Span;
+use crate::user::{Channel, Urgency};
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
@@ -215,7 +215,7 @@ fn a_thousand_users_are_checked_in_one_go() {
     let (key, ann) = (IdKey([7, 7]), world.user("ann"));
     let users: Vec<UserId> = (0..1000).map(|n| UserId(key.object_id(n))).collect();
     for id in &users {
-        let user = crate::domain::user::User { id: *id, ..state.users[&ann].as_ref().clone() };
+        let user = crate::user::User { id: *id, ..state.users[&ann].as_ref().clone() };
         state.users.insert(Arc::new(user));
     }
     let ops = state.schedules[&world.schedule_id("ops")].clone();
@@ -236,10 +236,10 @@ fn a_thousand_users_are_checked_in_one_go() {
     for n in 0..500u64 {
         let (id, escalation_policy) =
             (ServiceId(key.object_id(4000 + n)), PolicyId(key.object_id(3000 + n % 200)));
-        let service = crate::domain::service::Service { id, escalation_policy, ..service.as_ref().clone() };
+        let service = crate::service::Service { id, escalation_policy, ..service.as_ref().clone() };
         state.services.insert(Arc::new(service));
     }
-    let silent = crate::domain::user::User {
+    let silent = crate::user::User {
         contact_methods: Vec::new(),
         notification_rules: Vec::new(),
         ..state.users[&users[3]].as_ref().clone()

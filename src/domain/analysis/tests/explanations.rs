@@ -4,18 +4,16 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use crate::domain::analysis::explanation::{
-    EscalationStop, MatchedRule, PageReason, UserExplanation, explain,
-};
-use crate::domain::incident::{Agent, NotifyOutcome};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::tests::script::{run, since_start};
-use crate::domain::incidents::tests::world::World;
-use crate::domain::notify::decide::decide;
-use crate::domain::notify::input::Input;
-use crate::domain::notify::state::State;
-use crate::domain::notify::{self, NotificationId};
-use crate::domain::user::Channel;
+use crate::analysis::explanation::{EscalationStop, MatchedRule, PageReason, UserExplanation, explain};
+use crate::incident::{Agent, NotifyOutcome};
+use crate::incidents::fact::Fact;
+use crate::incidents::tests::script::{run, since_start};
+use crate::incidents::tests::world::World;
+use crate::notify::decide::decide;
+use crate::notify::input::Input;
+use crate::notify::state::State;
+use crate::notify::{self, NotificationId};
+use crate::user::Channel;
 
 fn tell(world: &World, person: &UserExplanation) -> String {
     let agent = |by: &Agent| match by {

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::domain::analysis::simulation::{SimulatedStep, SimulationEnd, simulate};
-use crate::domain::event::EventAction;
-use crate::domain::incidents::input::Input;
-use crate::domain::incidents::tests::script::{duration, run, since_start};
-use crate::domain::incidents::tests::world::{START, World};
-use crate::domain::notify::state::State;
-use crate::domain::user::Channel;
+use crate::analysis::simulation::{SimulatedStep, SimulationEnd, simulate};
+use crate::event::EventAction;
+use crate::incidents::input::Input;
+use crate::incidents::tests::script::{duration, run, since_start};
+use crate::incidents::tests::world::{START, World};
+use crate::notify::state::State;
+use crate::user::Channel;
 
 /// Simulates a trigger so long after the start, and compares the messages, by their times.
 #[track_caller]

@@ -1,13 +1,14 @@
 //! Acknowledgements: their timeout, snoozes and reminders.
 
+use pd_base::time::Timestamp;
+
 use super::draft::Draft;
 use super::{escalation, page};
-use crate::domain::id::{IncidentNumber, UserId};
-use crate::domain::incident::{Agent, Incident, Status, UnacknowledgeReason};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::purpose::Purpose;
-use crate::domain::responder::Reply;
-use crate::domain::time::Timestamp;
+use crate::id::{IncidentNumber, UserId};
+use crate::incident::{Agent, Incident, Status, UnacknowledgeReason};
+use crate::incidents::fact::Fact;
+use crate::purpose::Purpose;
+use crate::responder::Reply;
 
 /// Acknowledges an open incident, unless this agent has done so already. The end of a snooze stays as it is. A user
 /// with a pending responder request joins by it.

@@ -4,10 +4,10 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use super::draft::Draft;
-use crate::domain::change_event::{ChangeEvent, IncomingChange, related};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
+use crate::change_event::{ChangeEvent, IncomingChange, related};
+use crate::id::IncidentNumber;
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
 
 pub(super) fn record(draft: &mut Draft, change: &IncomingChange) {
     let Some((service, integration)) = draft.state.routing_keys.get(&change.routing_key).copied() else {

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::draft::Draft;
-use crate::domain::id::{ContactMethodId, UserId};
-use crate::domain::incident::NotifyOutcome;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::team_channel::TeamChannel;
-use crate::domain::time::Timestamp;
-use crate::domain::user::{CONTACT_HEALTH_FORMAT, ContactHealth, ContactMethod};
+use crate::id::{ContactMethodId, UserId};
+use crate::incident::NotifyOutcome;
+use crate::incidents::fact::Fact;
+use crate::team_channel::TeamChannel;
+use crate::user::{CONTACT_HEALTH_FORMAT, ContactHealth, ContactMethod};
 
 /// The same result is recorded again only after this time, so that pages do not double the journal.
 const RECORD_EVERY: Duration = Duration::from_secs(3600);

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::draft::Draft;
 use super::{command, escalation, group};
-use crate::domain::directions::{AlertUpdate, Directions, RequestResult, Responders};
-use crate::domain::event::Event;
-use crate::domain::id::{IncidentNumber, IntegrationId, ServiceId};
-use crate::domain::incident::{Agent, AlertPosition, EscalateReason, LogEntry, LogEntryKind};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::purpose::Purpose;
+use crate::directions::{AlertUpdate, Directions, RequestResult, Responders};
+use crate::event::Event;
+use crate::id::{IncidentNumber, IntegrationId, ServiceId};
+use crate::incident::{Agent, AlertPosition, EscalateReason, LogEntry, LogEntryKind};
+use crate::incidents::fact::Fact;
+use crate::purpose::Purpose;
 
 /// The alert that an event applied to, or why there is none.
 pub(super) type Applied = Result<AlertPosition, Arc<str>>;

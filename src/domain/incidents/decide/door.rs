@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use super::draft::Draft;
 use super::{escalation, event};
-use crate::domain::command::{CommandResult, Rejection};
-use crate::domain::event::{DedupKey, ellipsis};
-use crate::domain::id::{IncidentNumber, UserId};
-use crate::domain::incident::{Agent, EscalateReason};
-use crate::domain::incidents::fact::{Cause, Fact};
-use crate::domain::incidents::input::Poison;
-use crate::domain::purpose::Purpose;
-use crate::domain::service::Service;
-use crate::domain::time::Timestamp;
+use crate::command::{CommandResult, Rejection};
+use crate::event::{DedupKey, ellipsis};
+use crate::id::{IncidentNumber, UserId};
+use crate::incident::{Agent, EscalateReason};
+use crate::incidents::fact::{Cause, Fact};
+use crate::incidents::input::Poison;
+use crate::purpose::Purpose;
+use crate::service::Service;
 
 /// Incident key for quarantined inputs, so that each service has at most one open incident about them.
 const POISON_KEY: &str = "pd/quarantine";

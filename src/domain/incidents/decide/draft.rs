@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+
 use super::Decision;
-use crate::domain::event::EventAddress;
-use crate::domain::id::{IncidentNumber, ObjectId};
-use crate::domain::incident::{Incident, PageId};
-use crate::domain::incidents::evolve::evolve;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::purpose::Purpose;
-use crate::domain::rule::{RuleCount, RuleRef};
-use crate::domain::time::Timestamp;
+use crate::event::EventAddress;
+use crate::id::{IncidentNumber, ObjectId};
+use crate::incident::{Incident, PageId};
+use crate::incidents::evolve::evolve;
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
+use crate::purpose::Purpose;
+use crate::rule::{RuleCount, RuleRef};
 
 pub(super) struct Draft {
     pub(super) now: Timestamp,

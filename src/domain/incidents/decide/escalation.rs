@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::draft::Draft;
 use super::level::{self, LevelUsers};
 use super::page;
-use crate::domain::id::{IncidentNumber, UserId};
-use crate::domain::incident::{
+use crate::id::{IncidentNumber, UserId};
+use crate::incident::{
     Agent, EscalateReason, Incident, LogEntryKind, NotifyOutcome, Status, UnreachedReason,
 };
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::policy::{EscalationPolicy, EscalationRule};
-use crate::domain::purpose::Purpose;
-use crate::domain::time::Timestamp;
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
+use crate::policy::{EscalationPolicy, EscalationRule};
+use crate::purpose::Purpose;
 
 /// Minimum time per level, whatever the policy says, so that a decision cannot go through levels forever.
 const DELAY_MIN: Duration = Duration::from_secs(1);

@@ -4,20 +4,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::mutants::{self, Mutant};
+
 use super::directions::{self, Applied};
 use super::draft::Draft;
 use super::rules::{self, PagingDecision, RuleStep, RulesResult};
 use super::{acknowledgement, escalation, group, hold, reopen, urgency};
-use crate::domain::directions::Responders;
-use crate::domain::event::{DedupKey, Event, EventAction, EventExcerpt, ellipsis};
-use crate::domain::id::{IncidentNumber, IntegrationId};
-use crate::domain::incident::{
+use crate::directions::Responders;
+use crate::event::{DedupKey, Event, EventAction, EventExcerpt, ellipsis};
+use crate::id::{IncidentNumber, IntegrationId};
+use crate::incident::{
     Agent, Alert, AlertPosition, EscalateReason, Hold, HoldReason, Incident, ReleaseReason, ResolveReason,
 };
-use crate::domain::incidents::fact::{self, Cause, Fact, IncidentOpened, RememberedClose};
-use crate::domain::service::Service;
-use crate::domain::user::Urgency;
-use crate::mutants::{self, Mutant};
+use crate::incidents::fact::{self, Cause, Fact, IncidentOpened, RememberedClose};
+use crate::service::Service;
+use crate::user::Urgency;
 
 /// Maximum clock difference between processes. Events that two of them accepted within this time have no order.
 pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);

@@ -1,12 +1,13 @@
 //! Event dry run: what an event would cause, without storing anything.
 
+use pd_base::time::Timestamp;
+
 use super::draft::Draft;
 use super::rules::RuleStep;
 use super::{event, page};
-use crate::domain::event::Event;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::time::Timestamp;
+use crate::event::Event;
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
 
 /// What an event would cause.
 #[derive(Clone, PartialEq, Debug)]

@@ -3,14 +3,14 @@
 use std::fmt::Write as _;
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
 use sha2::{Digest as _, Sha256};
 
 use super::draft::Draft;
-use crate::domain::expression::Fields;
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::Incident;
-use crate::domain::service::{Grouping, Service};
-use crate::domain::time::Timestamp;
+use crate::expression::Fields;
+use crate::id::IncidentNumber;
+use crate::incident::Incident;
+use crate::service::{Grouping, Service};
 
 /// Maximum number of alerts in an incident; a further one opens a new incident.
 pub(super) const ALERTS_MAX: usize = 1_000;

@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+
 use super::draft::{Draft, Savepoint};
 use super::{acknowledgement, escalation, level};
-use crate::domain::id::{EscalationRuleId, IncidentNumber, UserId};
-use crate::domain::incident::{Agent, EscalateReason, Incident, Status, UnacknowledgeReason};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::incidents::table::Object;
-use crate::domain::policy::{EscalationPolicy, EscalationRule, Target};
-use crate::domain::schedule::Schedule;
-use crate::domain::service::Service;
-use crate::domain::time::Timestamp;
+use crate::id::{EscalationRuleId, IncidentNumber, UserId};
+use crate::incident::{Agent, EscalateReason, Incident, Status, UnacknowledgeReason};
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
+use crate::incidents::table::Object;
+use crate::policy::{EscalationPolicy, EscalationRule, Target};
+use crate::schedule::Schedule;
+use crate::service::Service;
 
 /// Maximum number of incidents that are rechecked after one change, so that the facts fit into one journal entry. The
 /// others are checked when their shift would have ended before the change.

@@ -6,17 +6,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::draft::Draft;
-use super::event;
-use super::hold;
 use super::rules::PagingDecision;
-use crate::domain::event::{DedupKey, ellipsis};
-use crate::domain::expression::Fields;
-use crate::domain::heartbeat::{Health, Heartbeat, LastPing, Ping, PingKind};
-use crate::domain::id::HeartbeatId;
-use crate::domain::incident::{Agent, EscalateReason, ResolveReason};
-use crate::domain::incidents::fact::{Cause, Fact};
-use crate::domain::time::Timestamp;
+use super::{event, hold};
+use crate::event::{DedupKey, ellipsis};
+use crate::expression::Fields;
+use crate::heartbeat::{Health, Heartbeat, LastPing, Ping, PingKind};
+use crate::id::HeartbeatId;
+use crate::incident::{Agent, EscalateReason, ResolveReason};
+use crate::incidents::fact::{Cause, Fact};
 
 /// A timer that is processed this late means that `pd` was down.
 const OUTAGE_AFTER: Duration = Duration::from_secs(60);

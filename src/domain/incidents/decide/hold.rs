@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::draft::Draft;
 use super::escalation;
 use super::rules::PagingDecision;
-use crate::domain::expression::Fields;
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{Agent, Alert, EscalateReason, Hold, HoldReason, Incident, ReleaseReason};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::maintenance::MaintenanceWindow;
-use crate::domain::service::Service;
-use crate::domain::time::Timestamp;
+use crate::expression::Fields;
+use crate::id::IncidentNumber;
+use crate::incident::{Agent, Alert, EscalateReason, Hold, HoldReason, Incident, ReleaseReason};
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
+use crate::maintenance::MaintenanceWindow;
+use crate::service::Service;
 
 /// How long a suppressed incident stays open if neither its sender nor an auto-resolve timeout resolves it.
 pub(super) const SUPPRESSED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
@@ -56,14 +57,14 @@ pub(super) fn maintenance_hold(
         // A condition that cannot be evaluated covers nothing: in doubt, page.
         condition.holds(fields).unwrap_or(false)
     };
-    let open = state.window_ends.range((now, crate::domain::id::MaintenanceWindowId(FIRST))..);
+    let open = state.window_ends.range((now, crate::id::MaintenanceWindowId(FIRST))..);
     let mut windows: Vec<_> = open.filter_map(|(_, id)| state.windows.get(id)).collect();
     windows.retain(|window| window.is_running(now) && window.covers(service.id));
     let window = windows.into_iter().rev().find(|window| covers(window))?;
     Some(Hold { reason: HoldReason::Maintenance(window.id), until: Some(window.end) })
 }
 
-const FIRST: crate::domain::id::ObjectId = crate::domain::id::ObjectId::FIRST;
+const FIRST: crate::id::ObjectId = crate::id::ObjectId::FIRST;
 
 /// Pages the first level of a new incident, or holds it.
 pub(super) fn enter_or_hold(

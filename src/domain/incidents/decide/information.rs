@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use super::draft::Draft;
 use super::page;
-use crate::domain::id::{IncidentNumber, ObjectId, UserId};
-use crate::domain::incident::{Incident, LogEntry, LogEntryKind, Status};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::purpose::{Audience, Purpose};
-use crate::domain::user::Occasion;
+use crate::id::{IncidentNumber, ObjectId, UserId};
+use crate::incident::{Incident, LogEntry, LogEntryKind, Status};
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
+use crate::purpose::{Audience, Purpose};
+use crate::user::Occasion;
 
 pub(super) fn decide(draft: &mut Draft, before: &State) {
     let changed: BTreeSet<IncidentNumber> = draft.facts().iter().filter_map(changed_incident).collect();

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use pd_base::time::Timestamp;
+
 use super::escalation::unreachable_reason;
-use crate::domain::id::UserId;
-use crate::domain::incidents::state::State;
-use crate::domain::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
-use crate::domain::schedule::{LevelOnCall, ScheduleOnCall};
-use crate::domain::time::Timestamp;
+use crate::id::UserId;
+use crate::incidents::state::State;
+use crate::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
+use crate::schedule::{LevelOnCall, ScheduleOnCall};
 
 /// The users of a level at an instant.
 #[derive(PartialEq, Debug, Default)]

@@ -25,17 +25,17 @@ mod shifts;
 mod timers;
 mod urgency;
 
+use pd_base::time::Timestamp;
+
 use super::fact::Fact;
 use super::input::Input;
 use super::state::State;
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::desired::Desired;
-use crate::domain::id::ScheduleId;
-use crate::domain::incident::Agent;
-use crate::domain::schedule::Schedule;
-use crate::domain::schedule::changes::ScheduleChange;
-use crate::domain::time::Timestamp;
-
+use crate::command::{CommandOutput, Rejection};
+use crate::desired::Desired;
+use crate::id::ScheduleId;
+use crate::incident::Agent;
+use crate::schedule::Schedule;
+use crate::schedule::changes::ScheduleChange;
 use draft::Draft;
 
 pub use command::keeps_administrator;
@@ -75,7 +75,7 @@ pub struct ConfigDryRun {
     pub results: Vec<Result<CommandOutput, Rejection>>,
 }
 
-/// Simulates [`Operation::Configure`](crate::domain::command::Operation::Configure). Continues after a rejection, so
+/// Simulates [`Operation::Configure`](crate::command::Operation::Configure). Continues after a rejection, so
 /// that all of them are reported at once.
 pub fn dry_run_configuration(state: &State, by: Agent, wanted: &[Desired], now: Timestamp) -> ConfigDryRun {
     let mut draft = Draft::new(state, now);

@@ -3,13 +3,13 @@
 use super::contact_method::{Recorded, record_outcome};
 use super::draft::Draft;
 use super::{escalation, information, publish};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{PageId, PageState, UnreachedReason};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::notify;
-use crate::domain::purpose::Purpose;
-use crate::domain::responder::Reply;
-use crate::domain::user::Channel;
+use crate::id::IncidentNumber;
+use crate::incident::{PageId, PageState, UnreachedReason};
+use crate::incidents::fact::Fact;
+use crate::notify;
+use crate::purpose::Purpose;
+use crate::responder::Reply;
+use crate::user::Channel;
 
 pub(super) fn decide(draft: &mut Draft, fact: &notify::Fact) {
     match fact {
@@ -106,7 +106,7 @@ fn settle_page(draft: &mut Draft, number: IncidentNumber, page: PageId, reached:
 
 /// Recorded only while a responder request is pending, since cancelled messages reach nobody either.
 fn unreached_responder(draft: &mut Draft, number: IncidentNumber) {
-    let waiting = |incident: &crate::domain::incident::Incident| {
+    let waiting = |incident: &crate::incident::Incident| {
         incident.responders.iter().any(|known| known.reply == Reply::Pending)
     };
     if draft.open_incident(number).is_some_and(|incident| waiting(incident)) {

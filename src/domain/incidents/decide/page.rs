@@ -1,15 +1,16 @@
 //! Pages: decided at the end of a batch, by the state of the incident then.
 
+use pd_base::time::Timestamp;
+
 use super::draft::Draft;
 use super::escalation;
-use crate::domain::id::{ContactMethodId, IncidentNumber, ServiceId, UserId};
-use crate::domain::incident::{Incident, LevelPage, PageState, UnreachedReason};
-use crate::domain::incidents::fact::{Fact, PageContact, PageStep, UserPaged};
-use crate::domain::incidents::state::State;
-use crate::domain::purpose::Purpose;
-use crate::domain::team_channel::TeamChannel;
-use crate::domain::time::Timestamp;
-use crate::domain::user::{ContactMethod, NotificationRule, Occasion, Urgency, User};
+use crate::id::{ContactMethodId, IncidentNumber, ServiceId, UserId};
+use crate::incident::{Incident, LevelPage, PageState, UnreachedReason};
+use crate::incidents::fact::{Fact, PageContact, PageStep, UserPaged};
+use crate::incidents::state::State;
+use crate::purpose::Purpose;
+use crate::team_channel::TeamChannel;
+use crate::user::{ContactMethod, NotificationRule, Occasion, Urgency, User};
 
 /// Pages the assignees of all incidents that were opened or escalated in this batch and are still triggered.
 pub(super) fn decide(draft: &mut Draft) {

@@ -3,13 +3,13 @@
 use imbl::ordmap::DiffItem;
 
 use super::draft::Draft;
-use crate::domain::id::{IncidentNumber, ObjectId, TeamId};
-use crate::domain::incident::NotifyOutcome;
-use crate::domain::incident_event::IncidentEvent;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::purpose::Purpose;
-use crate::domain::subscriber::Subscriber;
+use crate::id::{IncidentNumber, ObjectId, TeamId};
+use crate::incident::NotifyOutcome;
+use crate::incident_event::IncidentEvent;
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
+use crate::purpose::Purpose;
+use crate::subscriber::Subscriber;
 
 /// Publishes what has happened to incidents since `before`.
 pub(super) fn decide(draft: &mut Draft, before: &State) {

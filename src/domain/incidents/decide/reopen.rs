@@ -1,11 +1,11 @@
 //! Reopening: a trigger soon after a resolve reopens the incident, if the service is configured so.
 
 use super::draft::Draft;
-use crate::domain::event::{DedupKey, Event};
-use crate::domain::id::{IncidentNumber, IntegrationId};
-use crate::domain::incident::{Agent, Status};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::service::Service;
+use crate::event::{DedupKey, Event};
+use crate::id::{IncidentNumber, IntegrationId};
+use crate::incident::{Agent, Status};
+use crate::incidents::fact::Fact;
+use crate::service::Service;
 
 /// Reopens the alert's latest incident, if it was resolved recently enough for the service. Returns the incident and
 /// the alert's index in it. Pages nobody: that is up to the caller.
@@ -46,7 +46,7 @@ fn find_reopenable(
     let Status::Resolved { at, .. } = incident.status else { return None };
     // A merge may have moved the alert to another service's incident, which is not reopened.
     let recent = incident.service == service.id && draft.now.since(at) <= within;
-    let is_it = |alert: &crate::domain::incident::Alert| {
+    let is_it = |alert: &crate::incident::Alert| {
         alert.moved.is_none() && alert.integration == integration && alert.dedup_key == *dedup_key
     };
     let alert = incident.alerts.iter().rposition(is_it)?;

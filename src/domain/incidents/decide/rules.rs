@@ -3,18 +3,14 @@
 use std::sync::Arc;
 
 use super::draft::Draft;
-use crate::domain::event::RawBody;
-use crate::domain::event::{DedupKey, Event, EventAction, Severity, ellipsis};
-use crate::domain::expression::Fields;
-use crate::domain::id::IncidentNumber;
-use crate::domain::id::{IntegrationId, PriorityId};
-use crate::domain::incident::Agent;
-use crate::domain::incident::Alert;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::rule::{AmendedFields, Field, Rule, RuleCount, RuleEffect, RuleRef, RuleScope};
-use crate::domain::service::RoutingKey;
-use crate::domain::service::Service;
+use crate::event::{DedupKey, Event, EventAction, RawBody, Severity, ellipsis};
+use crate::expression::Fields;
+use crate::id::{IncidentNumber, IntegrationId, PriorityId};
+use crate::incident::{Agent, Alert};
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
+use crate::rule::{AmendedFields, Field, Rule, RuleCount, RuleEffect, RuleRef, RuleScope};
+use crate::service::{RoutingKey, Service};
 
 const DEDUP_KEY_CHARS_MAX: usize = 255;
 /// Longer values that a rule sets are cut off.

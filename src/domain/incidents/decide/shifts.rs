@@ -4,20 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+
 use super::draft::Draft;
 use super::page;
-use crate::domain::id::{ContactMethodId, ObjectId, ScheduleId, UserId};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::incidents::table::Object as _;
-use crate::domain::purpose::Purpose;
-use crate::domain::schedule::{ResolvedSchedule, Schedule, Span};
-use crate::domain::shift_notice::{
-    Announcement, Interest, ShiftNotice, ShiftNoticeKind, ShiftTest, ShiftWatch,
-};
-use crate::domain::time::Timestamp;
-use crate::domain::user::{NOTICES_FORMAT, Occasion, Urgency, User};
-use crate::kind::Kind;
+use crate::id::{ContactMethodId, ObjectId, ScheduleId, UserId};
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
+use crate::incidents::table::Object as _;
+use crate::purpose::Purpose;
+use crate::schedule::{ResolvedSchedule, Schedule, Span};
+use crate::shift_notice::{Announcement, Interest, ShiftNotice, ShiftNoticeKind, ShiftTest, ShiftWatch};
+use crate::user::{NOTICES_FORMAT, Occasion, Urgency, User};
 
 /// Maximum number of schedules that one decision checks. The others are due for the next one.
 const CHECKS_MAX: usize = 64;

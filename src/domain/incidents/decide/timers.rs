@@ -2,9 +2,9 @@
 
 use super::draft::Draft;
 use super::{acknowledgement, escalation, event, handover, heartbeat, hold, urgency};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{Agent, ResolveReason};
-use crate::domain::incidents::state::Timer;
+use crate::id::IncidentNumber;
+use crate::incident::{Agent, ResolveReason};
+use crate::incidents::state::Timer;
 
 /// Maximum number of timers per decision, so that the resulting facts fit into one journal entry.
 pub const TIMERS_MAX: usize = 256;

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use super::draft::Draft;
 use super::{acknowledgement, escalation};
-use crate::domain::event::Severity;
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{Agent, Alert, CancelReason, EscalateReason, HoldReason, Incident, Status};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::purpose::Purpose;
-use crate::domain::rule::AmendedFields;
-use crate::domain::user::Urgency;
+use crate::event::Severity;
+use crate::id::IncidentNumber;
+use crate::incident::{Agent, Alert, CancelReason, EscalateReason, HoldReason, Incident, Status};
+use crate::incidents::fact::Fact;
+use crate::purpose::Purpose;
+use crate::rule::AmendedFields;
+use crate::user::Urgency;
 
 /// Changes the urgency. If it is raised, assignees who have not acknowledged are paged by their high-urgency rules, and
 /// notifications planned for low urgency are cancelled. If it is lowered, pages stay as they are.

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+
 use super::incident::record_actor;
 use super::index_keys::{change, index_reopened};
 use super::timeline::write;
-use crate::domain::action::{ActionKind, LastAction, OverrideChange, UndoState};
-use crate::domain::id::{IncidentNumber, UserId};
-use crate::domain::incident::{Agent, LogEntryKind, PageState, Status};
-use crate::domain::incidents::state::State;
-use crate::domain::time::Timestamp;
+use crate::action::{ActionKind, LastAction, OverrideChange, UndoState};
+use crate::id::{IncidentNumber, UserId};
+use crate::incident::{Agent, LogEntryKind, PageState, Status};
+use crate::incidents::state::State;
 
 /// Saves the state of these incidents before the action.
 pub(super) fn begin(

@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pd_base::integration::IntegrationKind;
+
 use super::monitoring;
-use crate::domain::id::{CalendarId, IntegrationId, ObjectId, PolicyId, ScheduleId, ServiceId, UserId};
-use crate::domain::incidents::state::State;
-use crate::domain::incidents::table::Object;
-use crate::domain::policy::EscalationPolicy;
-use crate::domain::schedule::{Calendar, Schedule, Span};
-use crate::domain::service::Integration;
-use crate::domain::shift_notice::ShiftWatch;
-use crate::integration::IntegrationKind;
+use crate::id::{CalendarId, IntegrationId, ObjectId, PolicyId, ScheduleId, ServiceId, UserId};
+use crate::incidents::state::State;
+use crate::incidents::table::Object;
+use crate::policy::EscalationPolicy;
+use crate::schedule::{Calendar, Schedule, Span};
+use crate::service::Integration;
+use crate::shift_notice::ShiftWatch;
 
 /// Inserts or replaces an object.
 pub(super) fn insert<T: Object>(state: &mut State, object: T) {
@@ -71,11 +72,7 @@ pub(super) fn remove_integration(state: &mut State, service: ServiceId, id: Inte
     }
 }
 
-pub(in crate::domain::incidents) fn index_integration(
-    state: &mut State,
-    service: ServiceId,
-    it: &Integration,
-) {
+pub(in crate::incidents) fn index_integration(state: &mut State, service: ServiceId, it: &Integration) {
     state.routing_keys.insert(it.routing_key, (service, it.id));
     state.mail_addresses.extend(it.mail_address().map(|address| (address, it.routing_key)));
     if it.sender() == IntegrationKind::Opsgenie {
@@ -123,7 +120,7 @@ pub(super) fn set_schedule(state: &mut State, new: &Schedule) {
 }
 
 /// Stores a calendar and updates the absences of its users.
-pub(in crate::domain::incidents) fn set_calendar(state: &mut State, calendar: Arc<Calendar>) {
+pub(in crate::incidents) fn set_calendar(state: &mut State, calendar: Arc<Calendar>) {
     let mut users: BTreeSet<UserId> = calendar.users.iter().copied().collect();
     let old = state.calendars.insert(calendar);
     users.extend(old.iter().flat_map(|old| &old.users));
@@ -145,7 +142,7 @@ fn rebuild_absences(state: &mut State, users: &BTreeSet<UserId>) {
     }
 }
 
-pub(in crate::domain::incidents) fn set_shift_watch(
+pub(in crate::incidents) fn set_shift_watch(
     state: &mut State,
     id: ScheduleId,
     watch: Option<Arc<ShiftWatch>>,

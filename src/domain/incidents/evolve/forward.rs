@@ -4,14 +4,15 @@
 
 use std::sync::Arc;
 
-use crate::domain::event::EventAction::{self, Acknowledge, Resolve, Trigger};
-use crate::domain::event::{DedupKey, EventExcerpt, Severity};
-use crate::domain::forward::queue::QueuedEvent;
-use crate::domain::id::{IncidentNumber, ServiceId};
-use crate::domain::incident::{Alert, AlertPosition, Incident, LogEntry, LogEntryKind, Status};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
+
+use crate::event::EventAction::{self, Acknowledge, Resolve, Trigger};
+use crate::event::{DedupKey, EventExcerpt, Severity};
+use crate::forward::queue::QueuedEvent;
+use crate::id::{IncidentNumber, ServiceId};
+use crate::incident::{Alert, AlertPosition, Incident, LogEntry, LogEntryKind, Status};
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
 
 /// At most one repeat of an alert is forwarded in each such time.
 const REPEAT_MILLIS: i64 = 60_000;

@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+
 use super::index_keys::change;
 use super::timeline::write;
-use crate::domain::id::{IncidentNumber, MaintenanceWindowId, ServiceId};
-use crate::domain::incident::{
-    Agent, Alert, Group, HoldReason, Incident, LogEntryKind, ResolveReason, Status,
-};
-use crate::domain::incidents::state::State;
-use crate::domain::maintenance::MaintenanceWindow;
-use crate::domain::time::Timestamp;
+use crate::id::{IncidentNumber, MaintenanceWindowId, ServiceId};
+use crate::incident::{Agent, Alert, Group, HoldReason, Incident, LogEntryKind, ResolveReason, Status};
+use crate::incidents::state::State;
+use crate::maintenance::MaintenanceWindow;
 
 /// Adds an alert that joins an incident.
 pub(super) fn add_alert(state: &mut State, number: IncidentNumber, alert: &Alert, at: Timestamp) {

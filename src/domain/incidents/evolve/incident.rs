@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use crate::domain::action::LastActor;
-use crate::domain::id::{IncidentNumber, UserId};
-use crate::domain::incident::{
-    Acknowledgement, Agent, Assignment, EscalateReason, Escalation, Incident, LevelPage, LogEntryKind,
-    NotifyOutcome, PageState, ResolveReason, Status, UnconfirmedDelivery,
-};
-use crate::domain::incidents::fact::{Cause, Close, IncidentOpened, RememberedClose, UserPaged};
-use crate::domain::incidents::state::State;
-use crate::domain::responder::{Reply, Responder};
-use crate::domain::time::Timestamp;
-use crate::mutants::{self, Mutant};
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
 
 use super::index_keys::{self, change};
 use super::intake;
 use super::timeline::write;
+use crate::action::LastActor;
+use crate::id::{IncidentNumber, UserId};
+use crate::incident::{
+    Acknowledgement, Agent, Assignment, EscalateReason, Escalation, Incident, LevelPage, LogEntryKind,
+    NotifyOutcome, PageState, ResolveReason, Status, UnconfirmedDelivery,
+};
+use crate::incidents::fact::{Cause, Close, IncidentOpened, RememberedClose, UserPaged};
+use crate::incidents::state::State;
+use crate::responder::{Reply, Responder};
 
 pub(super) fn open(state: &mut State, opened: &IncidentOpened) {
     state.incidents_total = state.incidents_total.max(opened.number.0);

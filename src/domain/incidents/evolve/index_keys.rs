@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::domain::id::{IncidentNumber, ServiceId};
-use crate::domain::incident::{Incident, Status};
-use crate::domain::incidents::state::{OpenCount, State, Timer};
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
+
+use crate::id::{IncidentNumber, ServiceId};
+use crate::incident::{Incident, Status};
+use crate::incidents::state::{OpenCount, State, Timer};
 
 /// An incident's timers and status, as they are indexed.
 #[derive(Clone, Copy, PartialEq)]
@@ -45,7 +46,7 @@ impl IndexKeys {
 }
 
 /// Inserts an incident and indexes it: timers, counts, resolved incidents, open alerts, open keys and groups.
-pub(in crate::domain::incidents) fn insert_incident(state: &mut State, incident: Arc<Incident>) {
+pub(in crate::incidents) fn insert_incident(state: &mut State, incident: Arc<Incident>) {
     let (number, service) = (incident.number, incident.service);
     let standing = IndexKeys::of(&incident);
     if incident.is_open() {

@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use imbl::Vector;
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
-use crate::domain::audit::{CHANGES_MAX, Change, RETENTION};
-use crate::domain::change_event::{CHANGE_EVENTS_MAX, ChangeEvent};
-use crate::domain::command::CommandResult;
-use crate::domain::directions::RequestResult;
-use crate::domain::incidents::fact::RememberedClose;
-use crate::domain::incidents::state::{CommandRecord, Quarantined, State};
-use crate::domain::time::Timestamp;
+use crate::audit::{CHANGES_MAX, Change, RETENTION};
+use crate::change_event::{CHANGE_EVENTS_MAX, ChangeEvent};
+use crate::command::CommandResult;
+use crate::directions::RequestResult;
+use crate::incidents::fact::RememberedClose;
+use crate::incidents::state::{CommandRecord, Quarantined, State};
 
 /// How long a command's result is kept, so that a retry does not repeat it.
 pub const COMMAND_RESULTS_KEPT_FOR: Duration = Duration::from_secs(24 * 60 * 60);
@@ -105,13 +105,13 @@ fn expire_closes(state: &mut State) {
     }
 }
 
-pub(in crate::domain::incidents) fn record_change_event(state: &mut State, change: Arc<ChangeEvent>) {
+pub(in crate::incidents) fn record_change_event(state: &mut State, change: Arc<ChangeEvent>) {
     let all = state.change_events.entry(change.service).or_default();
     all.insert(all.iter().take_while(|it| it.at <= change.at).count(), change);
     expire(all, CHANGE_EVENTS_MAX, Timestamp::MIN, |it| it.at);
 }
 
-pub(in crate::domain::incidents) fn record_request(state: &mut State, result: Arc<RequestResult>) {
+pub(in crate::incidents) fn record_request(state: &mut State, result: Arc<RequestResult>) {
     state.request_results.insert(result.id, result);
     if state.request_results.len() > REQUEST_RESULTS_MAX
         && let Some(oldest) = state.request_results.get_min().map(|(id, _)| *id)

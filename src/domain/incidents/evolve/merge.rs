@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+
 use super::holds::merge_groups;
 use super::incident::record_actor;
 use super::index_keys::change;
 use super::timeline::write;
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{Agent, Alert, AlertPosition, LogEntryKind};
-use crate::domain::incidents::state::State;
-use crate::domain::time::Timestamp;
+use crate::id::IncidentNumber;
+use crate::incident::{Agent, Alert, AlertPosition, LogEntryKind};
+use crate::incidents::state::State;
 
 pub(super) fn move_alerts(
     state: &mut State,

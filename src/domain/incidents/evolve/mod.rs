@@ -15,13 +15,12 @@ use std::sync::Arc;
 
 use super::fact::Fact;
 use super::state::{Account, CommandRecord, Door, Quarantined, State};
-use crate::domain::action::LastActor;
-use crate::domain::heartbeat::Health;
-use crate::domain::incident::{Agent, Escalation, LogEntryKind, PageState, Status};
-use crate::domain::schedule::Schedule;
-use crate::domain::service::Service;
-use crate::domain::user::User;
-
+use crate::action::LastActor;
+use crate::heartbeat::Health;
+use crate::incident::{Agent, Escalation, LogEntryKind, PageState, Status};
+use crate::schedule::Schedule;
+use crate::service::Service;
+use crate::user::User;
 use config::{insert, upsert};
 use incident::{assign, end_acknowledgement, record_actor, set_status};
 use index_keys::change;

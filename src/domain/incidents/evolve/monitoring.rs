@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+
 use super::holds::update_window_holds;
-use crate::domain::heartbeat::{Health, Heartbeat, HeartbeatState, LastPing, PingKind};
-use crate::domain::id::{HeartbeatId, MaintenanceWindowId, ObjectId, ServiceId};
-use crate::domain::incidents::state::State;
-use crate::domain::maintenance::MaintenanceWindow;
-use crate::domain::rule::{Rule, RuleRef, RuleScope};
-use crate::domain::time::Timestamp;
+use crate::heartbeat::{Health, Heartbeat, HeartbeatState, LastPing, PingKind};
+use crate::id::{HeartbeatId, MaintenanceWindowId, ObjectId, ServiceId};
+use crate::incidents::state::State;
+use crate::maintenance::MaintenanceWindow;
+use crate::rule::{Rule, RuleRef, RuleScope};
 
 /// Maximum number of past windows that are kept.
 pub const PAST_WINDOWS_KEPT: usize = 500;
@@ -39,7 +40,7 @@ pub(super) fn set_window(state: &mut State, window: &MaintenanceWindow, at: Time
 }
 
 /// Inserts or replaces a window and indexes it.
-pub(in crate::domain::incidents) fn insert_window(state: &mut State, window: Arc<MaintenanceWindow>) {
+pub(in crate::incidents) fn insert_window(state: &mut State, window: Arc<MaintenanceWindow>) {
     remove_window(state, window.id);
     state.window_ends.insert((window.end, window.id));
     if window.weekly.is_some() {
@@ -77,7 +78,7 @@ pub(super) fn set_heartbeat(state: &mut State, new: &Heartbeat) {
 }
 
 /// Inserts or replaces a heartbeat and indexes it.
-pub(in crate::domain::incidents) fn insert_heartbeat(state: &mut State, heartbeat: Arc<Heartbeat>) {
+pub(in crate::incidents) fn insert_heartbeat(state: &mut State, heartbeat: Arc<Heartbeat>) {
     remove_heartbeat(state, heartbeat.id);
     state.heartbeat_keys.insert(heartbeat.key, heartbeat.id);
     if let Some(due) = heartbeat.beat.due_at {

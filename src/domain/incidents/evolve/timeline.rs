@@ -1,7 +1,8 @@
 //! The timeline of an incident: its length is limited, and repeats are counted.
 
-use crate::domain::incident::{Agent, Incident, LogEntry, LogEntryKind};
-use crate::domain::time::Timestamp;
+use pd_base::time::Timestamp;
+
+use crate::incident::{Agent, Incident, LogEntry, LogEntryKind};
 
 /// Maximum number of entries in a timeline.
 pub const TIMELINE_MAX: usize = 1_000;

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::script::{check, run};
 use super::world::{START, World, level};
-use crate::domain::command::{CommandOutput, CommandResult, Operation, PolicyChange};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::Agent;
-use crate::domain::incidents::evolve::evolve;
-use crate::domain::incidents::fact::Fact;
+use crate::command::{CommandOutput, CommandResult, Operation, PolicyChange};
+use crate::id::IncidentNumber;
+use crate::incident::Agent;
+use crate::incidents::evolve::evolve;
+use crate::incidents::fact::Fact;
 
 #[test]
 fn a_snoozed_incident_comes_back_and_pages_again() {

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::world::World;
-use crate::domain::access::last_administrator;
-use crate::domain::command::{CommandOutput, CommandResult, NewToken, Operation, UserChange};
-use crate::domain::desired::{Deletion, Desired, DesiredUser};
-use crate::domain::id::{TokenId, UserId};
-use crate::domain::time::Timestamp;
-use crate::domain::token::Scope;
-use crate::domain::user::Role;
+use crate::access::last_administrator;
+use crate::command::{CommandOutput, CommandResult, NewToken, Operation, UserChange};
+use crate::desired::{Deletion, Desired, DesiredUser};
+use crate::id::{TokenId, UserId};
+use crate::token::Scope;
+use crate::user::Role;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 

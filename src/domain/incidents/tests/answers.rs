@@ -5,10 +5,10 @@ use std::time::Duration;
 use super::commands::assert_rejected;
 use super::script::{change, check, run};
 use super::world::World;
-use crate::domain::command::{CommandOutput, CommandResult, Operation, StatusChange};
-use crate::domain::id::{ContactMethodId, IncidentNumber};
-use crate::domain::incident::{Agent, Incident, LogEntryKind, NotifyOutcome, Status};
-use crate::domain::user::ContactHealth;
+use crate::command::{CommandOutput, CommandResult, Operation, StatusChange};
+use crate::id::{ContactMethodId, IncidentNumber};
+use crate::incident::{Agent, Incident, LogEntryKind, NotifyOutcome, Status};
+use crate::user::ContactHealth;
 
 fn method_of(world: &World, name: &str) -> ContactMethodId {
     world.state.users[&world.user(name)].contact_methods[0].id
@@ -43,8 +43,7 @@ fn an_answer_does_what_the_user_could_do_and_says_by_which_contact_method() {
     assert_eq!(last.agent, Agent::User(ann));
     assert!(matches!(last.what, LogEntryKind::Answered { .. }), "{last:?}");
     // The other one was acknowledged before.
-    let answered =
-        |entry: &&crate::domain::incident::LogEntry| matches!(entry.what, LogEntryKind::Answered { .. });
+    let answered = |entry: &&crate::incident::LogEntry| matches!(entry.what, LogEntryKind::Answered { .. });
     assert_eq!(incident(&world, 2).timeline.iter().filter(answered).count(), 0);
     // It can be undone like any other action.
     assert!(matches!(

@@ -6,17 +6,17 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::world::{START, World, sealed};
-use crate::domain::command::{NewContactMethod, NotificationRuleFields, Operation};
-use crate::domain::event::EventAction;
-use crate::domain::id::ContactMethodId;
-use crate::domain::incident::Status;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::input::Input;
-use crate::domain::notify::decide::decide;
-use crate::domain::notify::input::{AttemptOutcome, Input as NotifyInput};
-use crate::domain::notify::state::State;
-use crate::domain::notify::{self, NotificationId};
-use crate::domain::user::{Channel, Occasion, Urgency};
+use crate::command::{NewContactMethod, NotificationRuleFields, Operation};
+use crate::event::EventAction;
+use crate::id::ContactMethodId;
+use crate::incident::Status;
+use crate::incidents::fact::Fact;
+use crate::incidents::input::Input;
+use crate::notify::decide::decide;
+use crate::notify::input::{AttemptOutcome, Input as NotifyInput};
+use crate::notify::state::State;
+use crate::notify::{self, NotificationId};
+use crate::user::{Channel, Occasion, Urgency};
 
 /// An installation whose providers accept every message.
 struct Installation {

@@ -1,8 +1,8 @@
 //! Tests of combinations: holds, groups, merges, windows, schedules and users' actions.
 
 use super::script::{check, run};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incidents::snapshot;
+use crate::id::IncidentNumber;
+use crate::incidents::snapshot;
 
 #[test]
 fn merging_what_is_held_back() {

@@ -6,22 +6,22 @@ use uuid::Uuid;
 
 use super::script::change;
 use super::world::{World, founding, key, level, new_user};
-use crate::domain::command::{
+use crate::command::{
     Actor, Command, CommandOutput, CommandResult, NewIncident, Operation, PolicyChange, Rejection,
     StatusChange,
 };
-use crate::domain::event::{DedupKey, EventAction, EventAddress};
-use crate::domain::format;
-use crate::domain::id::{IncidentNumber, PolicyId, UserId};
-use crate::domain::incident::{Agent, LogEntryKind, Status};
-use crate::domain::incidents::decide::decide;
-use crate::domain::incidents::evolve::{CLOSES_MAX, COMMAND_RESULTS_KEPT_FOR};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::input::{Input, Poison};
-use crate::domain::incidents::snapshot;
-use crate::domain::incidents::state::State;
-use crate::domain::service::RoutingKey;
-use crate::domain::user::{Channel, Urgency};
+use crate::event::{DedupKey, EventAction, EventAddress};
+use crate::format;
+use crate::id::{IncidentNumber, PolicyId, UserId};
+use crate::incident::{Agent, LogEntryKind, Status};
+use crate::incidents::decide::decide;
+use crate::incidents::evolve::{CLOSES_MAX, COMMAND_RESULTS_KEPT_FOR};
+use crate::incidents::fact::Fact;
+use crate::incidents::input::{Input, Poison};
+use crate::incidents::snapshot;
+use crate::incidents::state::State;
+use crate::service::RoutingKey;
+use crate::user::{Channel, Urgency};
 
 /// Expects a rejection that contains `says` and changes nothing.
 #[track_caller]

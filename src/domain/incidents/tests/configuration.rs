@@ -6,18 +6,18 @@ use proptest::prelude::*;
 
 use super::commands::{assert_done, assert_rejected, new_incident};
 use super::world::{World, key, level, new_user, sealed};
-use crate::domain::command::{
+use crate::command::{
     EscalationRuleFields, NewContactMethod, NewIncident, NewIntegration, NewToken, NotificationRuleFields,
     Operation, PolicyChange, ServiceChange, UserChange,
 };
-use crate::domain::desired::{Deletion, Desired};
-use crate::domain::event::EventAction;
-use crate::domain::id::{ContactMethodId, IncidentNumber, IntegrationId, NotificationRuleId};
-use crate::domain::incident::Status;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::service::RoutingKey;
-use crate::domain::token::Scope;
-use crate::domain::user::{Channel, Occasion, Urgency};
+use crate::desired::{Deletion, Desired};
+use crate::event::EventAction;
+use crate::id::{ContactMethodId, IncidentNumber, IntegrationId, NotificationRuleId};
+use crate::incident::Status;
+use crate::incidents::fact::Fact;
+use crate::service::RoutingKey;
+use crate::token::Scope;
+use crate::user::{Channel, Occasion, Urgency};
 
 fn hook(url: &str) -> NewContactMethod {
     NewContactMethod {

@@ -4,17 +4,15 @@ use std::time::Duration;
 
 use super::commands::{assert_done, assert_rejected};
 use super::world::{World, sealed};
-use crate::domain::command::{
-    ContactMethodChange, IncidentChange, NewContactMethod, Operation, StatusChange,
-};
-use crate::domain::event::EventAction;
-use crate::domain::id::{ContactMethodId, IncidentNumber, UserId};
-use crate::domain::incident::{NotifyOutcome, PageId};
-use crate::domain::incidents::fact::{Fact, UserPaged};
-use crate::domain::incidents::input::Input;
-use crate::domain::notify::{self, NotificationId};
-use crate::domain::purpose::Purpose;
-use crate::domain::user::{Channel, ContactHealth};
+use crate::command::{ContactMethodChange, IncidentChange, NewContactMethod, Operation, StatusChange};
+use crate::event::EventAction;
+use crate::id::{ContactMethodId, IncidentNumber, UserId};
+use crate::incident::{NotifyOutcome, PageId};
+use crate::incidents::fact::{Fact, UserPaged};
+use crate::incidents::input::Input;
+use crate::notify::{self, NotificationId};
+use crate::purpose::Purpose;
+use crate::user::{Channel, ContactHealth};
 
 /// With the format that has these facts.
 fn world() -> (World, UserId) {

@@ -5,19 +5,19 @@ use std::time::Duration;
 use super::commands::{assert_done, assert_rejected};
 use super::script::{run, since_start};
 use super::world::{START, World, sealed};
-use crate::domain::command::Operation;
-use crate::domain::event::EventAction;
-use crate::domain::format;
-use crate::domain::id::{ObjectId, ServiceId, TeamId};
-use crate::domain::incident_event::{EventType, IncidentEvent};
-use crate::domain::incidents::evolve::evolve;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::{State, StoredObject};
-use crate::domain::purpose::Purpose;
-use crate::domain::sealed::SealedKey;
-use crate::domain::subscriber::Endpoint;
-use crate::domain::team::TeamChange;
-use crate::domain::webhook::{Scope, WebhookSubscription};
+use crate::command::Operation;
+use crate::event::EventAction;
+use crate::format;
+use crate::id::{ObjectId, ServiceId, TeamId};
+use crate::incident_event::{EventType, IncidentEvent};
+use crate::incidents::evolve::evolve;
+use crate::incidents::fact::Fact;
+use crate::incidents::state::{State, StoredObject};
+use crate::purpose::Purpose;
+use crate::sealed::SealedKey;
+use crate::subscriber::Endpoint;
+use crate::team::TeamChange;
+use crate::webhook::{Scope, WebhookSubscription};
 
 /// The events of all incidents: `0m: 1 triggered; 5m: 1 acknowledged`.
 fn events(story: &str) -> String {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::script::{check, run};
 use super::script_steps::{assert_rejected, key_of};
-use crate::domain::command::{CommandResult, Operation, Rejection};
-use crate::domain::heartbeat::{HeartbeatChange, NewHeartbeat};
-use crate::domain::id::HeartbeatId;
-use crate::domain::incidents::snapshot;
+use crate::command::{CommandResult, Operation, Rejection};
+use crate::heartbeat::{HeartbeatChange, NewHeartbeat};
+use crate::id::HeartbeatId;
+use crate::incidents::snapshot;
 
 #[test]
 fn a_missed_heartbeat_opens_an_incident_until_it_is_back() {

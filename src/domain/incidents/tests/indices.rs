@@ -5,24 +5,24 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use proptest::prelude::*;
 
 use super::world::World;
-use crate::domain::command::{Operation, PolicyChange};
-use crate::domain::desired::{Desired, DesiredLevel, DesiredPolicy, DesiredTarget, DesiredTeam, fold_name};
-use crate::domain::id::{EscalationRuleId, IdKey, ObjectId, PolicyId, ScheduleId, TeamId, UserId};
-use crate::domain::incidents::evolve::evolve;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::oncall::{OnCallQuery, ShiftCache, iter_on_call, on_call_entries};
-use crate::domain::incidents::state::State;
-use crate::domain::incidents::table::{Object, Table};
-use crate::domain::policy::{EscalationPolicy, EscalationRule, Strategy as Pages, Target};
-use crate::domain::schedule::absence::Absences;
-use crate::domain::schedule::tests::properties::{at, schedules};
-use crate::domain::schedule::{Schedule, Span};
-use crate::domain::team::{Member, Team, TeamRole};
-use crate::domain::time::Timestamp;
-use crate::kind::Kind;
+use crate::command::{Operation, PolicyChange};
+use crate::desired::{Desired, DesiredLevel, DesiredPolicy, DesiredTarget, DesiredTeam, fold_name};
+use crate::id::{EscalationRuleId, IdKey, ObjectId, PolicyId, ScheduleId, TeamId, UserId};
+use crate::incidents::evolve::evolve;
+use crate::incidents::fact::Fact;
+use crate::incidents::oncall::{OnCallQuery, ShiftCache, iter_on_call, on_call_entries};
+use crate::incidents::state::State;
+use crate::incidents::table::{Object, Table};
+use crate::policy::{EscalationPolicy, EscalationRule, Strategy as Pages, Target};
+use crate::schedule::absence::Absences;
+use crate::schedule::tests::properties::{at, schedules};
+use crate::schedule::{Schedule, Span};
+use crate::team::{Member, Team, TeamRole};
 
 fn object(n: u64) -> ObjectId {
     IdKey([7, 8]).object_id(n)

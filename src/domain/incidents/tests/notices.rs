@@ -2,25 +2,26 @@
 
 use std::time::Duration;
 
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+
 use super::commands::assert_rejected;
 use super::world::{START, World, layer, level, sealed};
-use crate::domain::command::{
+use crate::command::{
     EscalationRuleFields, IncidentChange, NotificationRuleFields, Operation, PolicyChange, StatusChange,
 };
-use crate::domain::event::EventAction;
-use crate::domain::id::{IncidentNumber, ObjectId, ScheduleId};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::snapshot;
-use crate::domain::policy::Target;
-use crate::domain::purpose::Purpose;
-use crate::domain::schedule::changes::NewOverride;
-use crate::domain::sealed::SealedKey;
-use crate::domain::subscriber::Endpoint;
-use crate::domain::team::TeamChange;
-use crate::domain::team_channel::TeamChannel;
-use crate::domain::time::Timestamp;
-use crate::domain::user::{Channel, Occasion, Urgency};
-use crate::kind::Kind;
+use crate::event::EventAction;
+use crate::id::{IncidentNumber, ObjectId, ScheduleId};
+use crate::incidents::fact::Fact;
+use crate::incidents::snapshot;
+use crate::policy::Target;
+use crate::purpose::Purpose;
+use crate::schedule::changes::NewOverride;
+use crate::sealed::SealedKey;
+use crate::subscriber::Endpoint;
+use crate::team::TeamChange;
+use crate::team_channel::TeamChannel;
+use crate::user::{Channel, Occasion, Urgency};
 
 const HOUR: Duration = Duration::from_secs(3600);
 

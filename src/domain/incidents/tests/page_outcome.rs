@@ -2,12 +2,12 @@
 
 use super::script::change;
 use super::world::World;
-use crate::domain::command::{Operation, StatusChange};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{LevelPage, NotifyOutcome};
-use crate::domain::incidents::input::Input;
-use crate::domain::notify::{self, NotificationId};
-use crate::domain::purpose::Purpose;
+use crate::command::{Operation, StatusChange};
+use crate::id::IncidentNumber;
+use crate::incident::{LevelPage, NotifyOutcome};
+use crate::incidents::input::Input;
+use crate::notify::{self, NotificationId};
+use crate::purpose::Purpose;
 
 /// A report that the page's message did not arrive, an answer to it, or a test of the user's contact methods.
 pub(super) fn about_message(

@@ -9,16 +9,16 @@ use uuid::Uuid;
 use super::page_outcome::{about_message, settle};
 use super::script::change;
 use super::world::{World, key};
-use crate::domain::command::{NewIncident, Operation, StatusChange};
-use crate::domain::event::{DedupKey, EventAction, EventAddress};
-use crate::domain::id::{IncidentNumber, IntegrationId, UserId};
-use crate::domain::incident::{Incident, LogEntryKind, PageState, Status};
-use crate::domain::incidents::decide::{TIMERS_MAX, decide};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::input::{Input, Poison};
-use crate::domain::incidents::snapshot::{Record, records, restore};
-use crate::domain::incidents::state::State;
-use crate::domain::user::Urgency;
+use crate::command::{NewIncident, Operation, StatusChange};
+use crate::event::{DedupKey, EventAction, EventAddress};
+use crate::id::{IncidentNumber, IntegrationId, UserId};
+use crate::incident::{Incident, LogEntryKind, PageState, Status};
+use crate::incidents::decide::{TIMERS_MAX, decide};
+use crate::incidents::fact::Fact;
+use crate::incidents::input::{Input, Poison};
+use crate::incidents::snapshot::{Record, records, restore};
+use crate::incidents::state::State;
+use crate::user::Urgency;
 
 #[derive(Clone, Debug)]
 pub(super) enum Step {
@@ -452,9 +452,7 @@ fn a_long_timeline_is_cut_in_the_middle_and_keeps_its_notes_and_indices() {
         }
     }
     let written = world.submit(Some("ann"), note);
-    let crate::domain::command::CommandResult::Done(crate::domain::command::CommandOutput::Note(_, index)) =
-        written
-    else {
+    let crate::command::CommandResult::Done(crate::command::CommandOutput::Note(_, index)) = written else {
         panic!("{written:?}");
     };
     for _ in 0..2_000 {
@@ -466,7 +464,7 @@ fn a_long_timeline_is_cut_in_the_middle_and_keeps_its_notes_and_indices() {
         }
     }
     let incident = &world.state.incidents[&IncidentNumber(1)];
-    assert!(incident.timeline.len() <= crate::domain::incidents::evolve::TIMELINE_MAX);
+    assert!(incident.timeline.len() <= crate::incidents::evolve::TIMELINE_MAX);
     let kept = incident.log_entry(index).map(|entry| &entry.what);
     assert_eq!(kept, Some(&LogEntryKind::Annotated { content: "keep me".into(), edited: None }));
     // Opening and two lines for the first level; three for each round of acknowledging and taking back; the note.

@@ -2,10 +2,10 @@
 
 use super::script::{check, run};
 use super::world::World;
-use crate::domain::command::{CommandOutput, CommandResult, Operation};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::LogEntryKind;
-use crate::domain::responder::Reply;
+use crate::command::{CommandOutput, CommandResult, Operation};
+use crate::id::IncidentNumber;
+use crate::incident::LogEntryKind;
+use crate::responder::Reply;
 
 #[test]
 fn whoever_is_asked_for_help_gets_a_page_of_their_own() {

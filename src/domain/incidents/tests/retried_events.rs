@@ -5,11 +5,11 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::world::World;
-use crate::domain::event::EventAction;
-use crate::domain::incidents::evolve::{SEEN_EVENTS_KEPT_FOR, SEEN_EVENTS_MAX, evolve};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::input::Input;
-use crate::domain::incidents::snapshot;
+use crate::event::EventAction;
+use crate::incidents::evolve::{SEEN_EVENTS_KEPT_FOR, SEEN_EVENTS_MAX, evolve};
+use crate::incidents::fact::Fact;
+use crate::incidents::input::Input;
+use crate::incidents::snapshot;
 
 /// An event with a sender's id.
 fn event(world: &mut World, sent_as: u128, action: EventAction, key: &str, door: u128) -> Input {

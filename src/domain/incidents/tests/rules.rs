@@ -3,12 +3,12 @@
 use super::script::{check, run};
 use super::script_steps::{assert_rejected, rule, service_id};
 use super::world::World;
-use crate::domain::command::{CommandOutput, CommandResult, Operation, Rejection};
-use crate::domain::event::Severity;
-use crate::domain::id::ServiceId;
-use crate::domain::incident::LogEntryKind;
-use crate::domain::incidents::snapshot;
-use crate::domain::rule::{Actions, Rule, RuleScope};
+use crate::command::{CommandOutput, CommandResult, Operation, Rejection};
+use crate::event::Severity;
+use crate::id::ServiceId;
+use crate::incident::LogEntryKind;
+use crate::incidents::snapshot;
+use crate::rule::{Actions, Rule, RuleScope};
 
 #[test]
 fn rules_suppress_drop_and_let_pass() {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::script::{check, run};
-use crate::domain::command::{Operation, ServiceChange};
-use crate::domain::event::EventAction;
-use crate::domain::incident::LogEntryKind;
-use crate::domain::incidents::fact::Fact;
+use crate::command::{Operation, ServiceChange};
+use crate::event::EventAction;
+use crate::incident::LogEntryKind;
+use crate::incidents::fact::Fact;
 
 #[test]
 fn the_second_level_is_paged_unless_somebody_acknowledges() {

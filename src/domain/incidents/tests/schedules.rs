@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::script::check;
 use super::world::{START, World, layer};
-use crate::domain::command::{
+use crate::command::{
     CommandOutput, CommandResult, EscalationRuleFields, Operation, PolicyChange, Rejection,
 };
-use crate::domain::id::{FeedId, LayerId, OverrideId, ScheduleId, UserId};
-use crate::domain::incidents::decide::preview_schedule;
-use crate::domain::incidents::snapshot::{records, restore};
-use crate::domain::policy::{Strategy, Target};
-use crate::domain::schedule::changes::{CalendarChange, LayerFields, NewFeed, NewOverride, ScheduleChange};
-use crate::domain::schedule::{FeedScope, Restriction, Span};
-use crate::domain::time::Timestamp;
+use crate::id::{FeedId, LayerId, OverrideId, ScheduleId, UserId};
+use crate::incidents::decide::preview_schedule;
+use crate::incidents::snapshot::{records, restore};
+use crate::policy::{Strategy, Target};
+use crate::schedule::changes::{CalendarChange, LayerFields, NewFeed, NewOverride, ScheduleChange};
+use crate::schedule::{FeedScope, Restriction, Span};
 
 const HOUR: Duration = Duration::from_secs(3600);
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -112,7 +113,7 @@ fn the_turn_of_a_round_robin_outlives_a_snapshot_and_ends_with_its_level() {
     };
     let change = |rules| Box::new(PolicyChange { rules: Some(rules), ..PolicyChange::default() });
     world.submit(None, Operation::UpdatePolicy { id: world.policy, change: change(vec![rule]) });
-    let event = world.event(crate::domain::event::EventAction::Trigger, "db", 1, Duration::ZERO);
+    let event = world.event(crate::event::EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[event]);
     assert_eq!(world.state.round_robin.values().copied().collect::<Vec<_>>(), [1]);
     assert_eq!(restore(records(&world.state)), world.state);
@@ -395,7 +396,7 @@ fn a_feed_ends_and_a_calendar_changes() {
         users: Some(vec![ann, bob, ann]),
         absences: Some(vec![span(3, 4), span(1, 2)]),
     };
-    let id = crate::domain::id::CalendarId(world.create(Operation::CreateCalendar(Box::new(new))));
+    let id = crate::id::CalendarId(world.create(Operation::CreateCalendar(Box::new(new))));
     assert_eq!(world.state.absences.of(ann), [span(1, 2), span(3, 4)]);
     let update = |change| Operation::UpdateCalendar { id, change: Box::new(change) };
     let same = CalendarChange { absences: Some(vec![span(1, 2), span(3, 4)]), ..CalendarChange::default() };

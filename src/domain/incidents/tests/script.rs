@@ -11,24 +11,25 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::world::{START, World, layer, level};
-use crate::domain::command::{
+use crate::command::{
     CommandOutput, CommandResult, IncidentChange, Operation, PolicyChange, ServiceChange, StatusChange,
 };
-use crate::domain::event::EventAction;
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{NotifyOutcome, PageId};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::input::Input;
-use crate::domain::notify::{self, NotificationId};
-use crate::domain::policy::Strategy;
-use crate::domain::purpose::Purpose;
-use crate::domain::schedule::changes::{CalendarChange, NewOverride, ScheduleChange};
-use crate::domain::schedule::{LevelOnCall, OnCallSource, Span};
-use crate::domain::service::{HoursUrgency, UrgencyRule};
-use crate::domain::support_hours::{Edge, ScheduledAction, SupportHours};
-use crate::domain::time::Timestamp;
-use crate::domain::user::Urgency;
+use crate::event::EventAction;
+use crate::id::IncidentNumber;
+use crate::incident::{NotifyOutcome, PageId};
+use crate::incidents::fact::Fact;
+use crate::incidents::input::Input;
+use crate::notify::{self, NotificationId};
+use crate::policy::Strategy;
+use crate::purpose::Purpose;
+use crate::schedule::changes::{CalendarChange, NewOverride, ScheduleChange};
+use crate::schedule::{LevelOnCall, OnCallSource, Span};
+use crate::service::{HoursUrgency, UrgencyRule};
+use crate::support_hours::{Edge, ScheduledAction, SupportHours};
+use crate::user::Urgency;
 
 /// Runs a scenario. `expected` has one line per instant with facts; indentation does not matter.
 #[track_caller]
@@ -41,7 +42,7 @@ pub(super) fn check(story: &str, expected: &str) {
 }
 
 /// Runs a scenario; returns the world and a description of the facts.
-pub(in crate::domain) fn run(story: &str) -> (World, String) {
+pub(crate) fn run(story: &str) -> (World, String) {
     let mut world = World::new();
     let mut told = Vec::new();
     for step in story.split(';').map(str::trim).filter(|step| !step.is_empty()) {
@@ -80,7 +81,7 @@ pub(in crate::domain) fn run(story: &str) -> (World, String) {
     (world, lines)
 }
 
-pub(in crate::domain) fn duration(text: &str) -> Option<Duration> {
+pub(crate) fn duration(text: &str) -> Option<Duration> {
     let number: u64 = text.get(..text.len().checked_sub(1)?)?.parse().ok()?;
     let unit = match text.chars().last()? {
         's' => 1,
@@ -163,8 +164,8 @@ fn policy(world: &World, text: &str) -> Operation {
     Operation::UpdatePolicy { id: world.policy, change: Box::new(change) }
 }
 
-fn target(world: &World, name: &str) -> crate::domain::policy::Target {
-    use crate::domain::policy::Target;
+fn target(world: &World, name: &str) -> crate::policy::Target {
+    use crate::policy::Target;
     match name {
         "nobody" => Target::Schedule(world.schedule_id("nobody")),
         name => match name.strip_prefix('@') {
@@ -296,7 +297,7 @@ fn other_operation(world: &World, words: &[&str]) -> Option<Operation> {
 /// The notify stage's facts when a page with one notification is completed.
 fn page(world: &World, n: u64, fate: &str) -> Vec<Input> {
     let page = PageId { epoch: 0, n };
-    let known = |page: &crate::domain::incident::LevelPage| page.id.n == n;
+    let known = |page: &crate::incident::LevelPage| page.id.n == n;
     let incident = world.state.incidents.values().find_map(|incident| {
         Some((incident.number, incident.escalation.pages.iter().find(|p| known(p))?.user))
     });
@@ -344,13 +345,13 @@ pub(super) fn describe(world: &World, facts: &[(Timestamp, Fact)]) -> String {
     lines.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
-pub(in crate::domain) fn since_start(at: Timestamp) -> String {
+pub(crate) fn since_start(at: Timestamp) -> String {
     let seconds = at.since(START).as_secs();
     if seconds.is_multiple_of(60) { format!("{}m", seconds / 60) } else { format!("{seconds}s") }
 }
 
 fn describe_fact(world: &World, fact: &Fact) -> Option<String> {
-    let names = |users: &[crate::domain::id::UserId]| {
+    let names = |users: &[crate::id::UserId]| {
         let names: Vec<_> = users.iter().map(|user| world.name(*user)).collect();
         if names.is_empty() { "nobody".to_owned() } else { names.join("+") }
     };

@@ -2,9 +2,9 @@
 
 use super::script::since_start;
 use super::world::World;
-use crate::domain::incident::HoldReason;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::rule::RuleEffect;
+use crate::incident::HoldReason;
+use crate::incidents::fact::Fact;
+use crate::rule::RuleEffect;
 
 pub(super) fn fact(world: &World, fact: &Fact) -> Option<String> {
     Some(match fact {

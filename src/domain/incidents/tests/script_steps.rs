@@ -11,15 +11,15 @@ use std::time::Duration;
 
 use super::script::duration;
 use super::world::{START, World, level};
-use crate::domain::command::{CommandResult, Operation, PolicyChange, ServiceChange};
-use crate::domain::event::{EventAddress, RawBody, Severity};
-use crate::domain::expression::{Condition, Template};
-use crate::domain::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
-use crate::domain::id::{PolicyId, ServiceId};
-use crate::domain::incidents::input::Input;
-use crate::domain::maintenance::WindowChange;
-use crate::domain::rule::{Actions, Field, Rule, RuleScope};
-use crate::domain::service::{Grouping, RoutingKey, UrgencyRule};
+use crate::command::{CommandResult, Operation, PolicyChange, ServiceChange};
+use crate::event::{EventAddress, RawBody, Severity};
+use crate::expression::{Condition, Template};
+use crate::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
+use crate::id::{PolicyId, ServiceId};
+use crate::incidents::input::Input;
+use crate::maintenance::WindowChange;
+use crate::rule::{Actions, Field, Rule, RuleScope};
+use crate::service::{Grouping, RoutingKey, UrgencyRule};
 
 pub(super) fn set_up(world: &mut World, what: &str, rest: &str) {
     let words: Vec<&str> = rest.split_whitespace().collect();

@@ -4,11 +4,11 @@ use proptest::prelude::*;
 
 use super::properties::check_state;
 use super::script::{check, run};
-use crate::domain::event::Severity;
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{Agent, Incident};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::user::Urgency;
+use crate::event::Severity;
+use crate::id::IncidentNumber;
+use crate::incident::{Agent, Incident};
+use crate::incidents::fact::Fact;
+use crate::user::Urgency;
 
 const LOW: &str = "0m: #1 opened, #1 level 1 ann, page ann (low)";
 const RAISED: &str = "#1 is high, pages of #1 called back, page ann";
@@ -213,9 +213,8 @@ fn an_alert_is_as_bad_as_the_worst_of_its_events_and_keeps_what_people_wrote() {
     .0;
     let mut change = super::script::change(1);
     change.title = Some("ours".into());
-    world.submit(Some("ann"), crate::domain::command::Operation::UpdateIncidents(vec![change]));
-    let mut event =
-        world.event(crate::domain::event::EventAction::Trigger, "db", 1, std::time::Duration::ZERO);
+    world.submit(Some("ann"), crate::command::Operation::UpdateIncidents(vec![change]));
+    let mut event = world.event(crate::event::EventAction::Trigger, "db", 1, std::time::Duration::ZERO);
     super::script_steps::set_event_fields(&mut event, &["severity=critical"]);
     world.decide(&[event]);
     let incident = incident(&world);
@@ -270,7 +269,7 @@ proptest! {
         let (world, told) = run(&story(set_up, &steps));
         check_state(&world.state);
         let wanted = |incident: &Incident| {
-            let worst = incident.alerts.iter().map(crate::domain::incident::Alert::severity).min();
+            let worst = incident.alerts.iter().map(crate::incident::Alert::severity).min();
             if worst <= Some(Severity::Error) { Urgency::High } else { Urgency::Low }
         };
         for incident in world.state.incidents.values() {

@@ -1,9 +1,9 @@
 //! Tests of undoing a user's last action.
 
 use super::script::{check, run};
-use crate::domain::command::{CommandResult, Operation};
-use crate::domain::id::IncidentNumber;
-use crate::domain::responder::Reply;
+use crate::command::{CommandResult, Operation};
+use crate::id::IncidentNumber;
+use crate::responder::Reply;
 
 #[test]
 fn an_undone_acknowledgement_escalates_where_it_was() {

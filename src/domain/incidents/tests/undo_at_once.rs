@@ -7,10 +7,10 @@ use proptest::prelude::*;
 use super::properties::{Step, check_state, run, run_held, steps};
 use super::script::change;
 use super::world::World;
-use crate::domain::command::{CommandOutput, CommandResult, Operation, StatusChange};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::PageId;
-use crate::domain::incidents::state::State;
+use crate::command::{CommandOutput, CommandResult, Operation, StatusChange};
+use crate::id::IncidentNumber;
+use crate::incident::PageId;
+use crate::incidents::state::State;
 
 fn undoable(world: &World, action: u8, number: u64, other: u64) -> Operation {
     let mut change = change(number);

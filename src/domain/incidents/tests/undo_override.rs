@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use proptest::prelude::*;
 
 use super::script::{check, run, since_start};
 use super::world::{START, World, layer};
-use crate::domain::command::{CommandOutput, CommandResult, Operation};
-use crate::domain::id::{OverrideId, ScheduleId};
-use crate::domain::incidents::snapshot::{records, restore};
-use crate::domain::incidents::state::State;
-use crate::domain::schedule::changes::NewOverride;
-use crate::domain::schedule::{Override, Schedule, Span, join_by_user};
-use crate::domain::time::Timestamp;
+use crate::command::{CommandOutput, CommandResult, Operation};
+use crate::id::{OverrideId, ScheduleId};
+use crate::incidents::snapshot::{records, restore};
+use crate::incidents::state::State;
+use crate::schedule::changes::NewOverride;
+use crate::schedule::{Override, Schedule, Span, join_by_user};
 
 /// Who is on call in the first hour: `0m ann, 10m cid, 20m ann`.
 fn on_call(world: &World, state: &State, from: u64, until: u64) -> String {

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::script::{check, run};
 use super::script_steps::assert_rejected;
 use super::world::{START, World};
-use crate::domain::command::Operation;
-use crate::domain::expression::Condition;
-use crate::domain::id::MaintenanceWindowId;
-use crate::domain::maintenance::{Weekly, WindowChange};
-use crate::domain::time::Timestamp;
+use crate::command::Operation;
+use crate::expression::Condition;
+use crate::id::MaintenanceWindowId;
+use crate::maintenance::{Weekly, WindowChange};
 
 fn last(world: &mut World) -> MaintenanceWindowId {
     *world.state.windows.keys().next_back().unwrap()

@@ -2,55 +2,55 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
-use crate::domain::command::{
+use crate::command::{
     Actor, Bootstrap, Command, CommandOutput, CommandResult, EscalationRuleFields, NewIntegration, NewUser,
     Operation, PolicyChange, ServiceChange,
 };
-use crate::domain::event::{DedupKey, Event, EventAction, EventAddress, EventExcerpt, Severity};
-use crate::domain::id::{IdKey, ObjectId, PolicyId, ScheduleId, ServiceId, UserId};
-use crate::domain::incidents::decide::{Decision, decide};
-use crate::domain::incidents::evolve::evolve;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::input::Input;
-use crate::domain::incidents::state::State;
-use crate::domain::policy::{Strategy, Target};
-use crate::domain::schedule::changes::{LayerFields, ScheduleChange};
-use crate::domain::sealed::{Sealed, SealedKey};
-use crate::domain::service::RoutingKey;
-use crate::domain::time::Timestamp;
-use crate::domain::user::Role;
+use crate::event::{DedupKey, Event, EventAction, EventAddress, EventExcerpt, Severity};
+use crate::id::{IdKey, ObjectId, PolicyId, ScheduleId, ServiceId, UserId};
+use crate::incidents::decide::{Decision, decide};
+use crate::incidents::evolve::evolve;
+use crate::incidents::fact::Fact;
+use crate::incidents::input::Input;
+use crate::incidents::state::State;
+use crate::policy::{Strategy, Target};
+use crate::schedule::changes::{LayerFields, ScheduleChange};
+use crate::sealed::{Sealed, SealedKey};
+use crate::service::RoutingKey;
+use crate::user::Role;
 
 /// 2026-01-01T00:00:00Z.
-pub(in crate::domain) const START: Timestamp = Timestamp::from_millis(1_767_225_600_000);
+pub(crate) const START: Timestamp = Timestamp::from_millis(1_767_225_600_000);
 
-pub(in crate::domain) struct World {
-    pub(in crate::domain) state: State,
-    pub(in crate::domain) now: Timestamp,
+pub(crate) struct World {
+    pub(crate) state: State,
+    pub(crate) now: Timestamp,
     /// By name; `eve` is the fallback user.
-    pub(in crate::domain) users: Vec<(String, UserId)>,
+    pub(crate) users: Vec<(String, UserId)>,
     /// By name; by `nobody` nobody is ever on call.
-    pub(in crate::domain) schedules: Vec<(String, ScheduleId)>,
-    pub(in crate::domain) service: ServiceId,
-    pub(in crate::domain) policy: PolicyId,
+    pub(crate) schedules: Vec<(String, ScheduleId)>,
+    pub(crate) service: ServiceId,
+    pub(crate) policy: PolicyId,
     /// By name.
-    pub(in crate::domain) services: Vec<(String, ServiceId)>,
+    pub(crate) services: Vec<(String, ServiceId)>,
     /// All facts so far.
-    pub(in crate::domain) log: Vec<(Timestamp, Fact)>,
+    pub(crate) log: Vec<(Timestamp, Fact)>,
     ids: u128,
     seq: u64,
 }
 
-pub(in crate::domain) fn key() -> RoutingKey {
+pub(crate) fn key() -> RoutingKey {
     RoutingKey::from_random([7; 16])
 }
 
-pub(in crate::domain) fn sealed(text: &str) -> Sealed {
+pub(crate) fn sealed(text: &str) -> Sealed {
     Sealed { text: text.into(), fingerprint: text.to_lowercase().into() }
 }
 
-pub(in crate::domain) fn new_user(name: &str) -> NewUser {
+pub(crate) fn new_user(name: &str) -> NewUser {
     NewUser {
         key: SealedKey("key".into()),
         name: name.into(),
@@ -63,7 +63,7 @@ pub(in crate::domain) fn new_user(name: &str) -> NewUser {
     }
 }
 
-pub(in crate::domain) fn founding() -> Bootstrap {
+pub(crate) fn founding() -> Bootstrap {
     Bootstrap {
         id_key: IdKey([1, 2]),
         user: new_user("eve"),
@@ -73,7 +73,7 @@ pub(in crate::domain) fn founding() -> Bootstrap {
     }
 }
 
-pub(in crate::domain) fn level(minutes: u64, users: &[UserId]) -> EscalationRuleFields {
+pub(crate) fn level(minutes: u64, users: &[UserId]) -> EscalationRuleFields {
     EscalationRuleFields {
         id: None,
         delay: Duration::from_secs(60 * minutes),
@@ -84,7 +84,7 @@ pub(in crate::domain) fn level(minutes: u64, users: &[UserId]) -> EscalationRule
 }
 
 /// A layer whose users take turns from the start.
-pub(in crate::domain) fn layer(users: &[UserId], turn: Duration) -> LayerFields {
+pub(crate) fn layer(users: &[UserId], turn: Duration) -> LayerFields {
     LayerFields {
         working_days: None,
         id: None,
@@ -100,7 +100,7 @@ pub(in crate::domain) fn layer(users: &[UserId], turn: Duration) -> LayerFields 
 
 impl World {
     /// Set up by `eve`, with `ann`, `bob` and `cid`; service `web` is escalated to `ann`, after 30 minutes to `bob`.
-    pub(in crate::domain) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let mut world = Self {
             state: State::default(),
             now: START.minus(Duration::from_secs(1)),
@@ -144,7 +144,7 @@ impl World {
     }
 
     /// Creates a schedule with these layers, in UTC.
-    pub(in crate::domain) fn schedule(&mut self, name: &str, layers: Vec<LayerFields>) -> ScheduleId {
+    pub(crate) fn schedule(&mut self, name: &str, layers: Vec<LayerFields>) -> ScheduleId {
         let change = ScheduleChange {
             name: Some(name.into()),
             time_zone: Some("UTC".into()),
@@ -156,7 +156,7 @@ impl World {
         id
     }
 
-    pub(in crate::domain) fn schedule_id(&self, name: &str) -> ScheduleId {
+    pub(crate) fn schedule_id(&self, name: &str) -> ScheduleId {
         self.schedules
             .iter()
             .find(|(known, _)| known == name)
@@ -164,20 +164,20 @@ impl World {
             .1
     }
 
-    pub(in crate::domain) fn user(&self, name: &str) -> UserId {
+    pub(crate) fn user(&self, name: &str) -> UserId {
         self.users.iter().find(|(known, _)| known == name).unwrap_or_else(|| panic!("no user {name}")).1
     }
 
-    pub(in crate::domain) fn name(&self, id: UserId) -> &str {
+    pub(crate) fn name(&self, id: UserId) -> &str {
         self.users.iter().find(|(_, known)| *known == id).map_or("?", |(name, _)| name)
     }
 
-    pub(in crate::domain) fn id(&mut self) -> Uuid {
+    pub(crate) fn id(&mut self) -> Uuid {
         self.ids += 1;
         Uuid::from_u128(self.ids)
     }
 
-    pub(in crate::domain) fn command(&mut self, user: Option<&str>, ask: Operation) -> Input {
+    pub(crate) fn command(&mut self, user: Option<&str>, ask: Operation) -> Input {
         let actor = Actor { user: user.map(|name| self.user(name)), token: None };
         let id = self.id();
         Input::Command(Box::new(Command {
@@ -189,7 +189,7 @@ impl World {
         }))
     }
 
-    pub(in crate::domain) fn event(
+    pub(crate) fn event(
         &mut self,
         action: EventAction,
         dedup_key: &str,
@@ -215,12 +215,12 @@ impl World {
             dedup_key: DedupKey(dedup_key.into()),
             digest: (action == EventAction::Trigger).then_some(digest),
             assumptions: None,
-            body: crate::domain::event::RawBody::default(),
+            body: crate::event::RawBody::default(),
         })
     }
 
     /// Decides a batch now, and checks that the facts alone lead to the same state.
-    pub(in crate::domain) fn decide(&mut self, batch: &[Input]) -> Vec<Fact> {
+    pub(crate) fn decide(&mut self, batch: &[Input]) -> Vec<Fact> {
         let Decision { facts, state } = decide(&self.state, batch, self.now);
         let mut replayed = self.state.clone();
         for fact in &facts {
@@ -233,7 +233,7 @@ impl World {
     }
 
     /// Executes an operation; returns its result.
-    pub(in crate::domain) fn submit(&mut self, user: Option<&str>, ask: Operation) -> CommandResult {
+    pub(crate) fn submit(&mut self, user: Option<&str>, ask: Operation) -> CommandResult {
         let input = self.command(user, ask);
         let Input::Command(command) = &input else { unreachable!() };
         let id = command.id;
@@ -242,7 +242,7 @@ impl World {
     }
 
     /// Executes an operation that creates an object; returns its id.
-    pub(in crate::domain) fn create(&mut self, ask: Operation) -> ObjectId {
+    pub(crate) fn create(&mut self, ask: Operation) -> ObjectId {
         match self.submit(None, ask) {
             CommandResult::Done(CommandOutput::Object(id)) => id,
             other => panic!("{other:?}"),
@@ -250,7 +250,7 @@ impl World {
     }
 
     /// Lets time pass, and processes every timer when it is due.
-    pub(in crate::domain) fn wait_until(&mut self, then: Timestamp) -> Vec<(Timestamp, Fact)> {
+    pub(crate) fn wait_until(&mut self, then: Timestamp) -> Vec<(Timestamp, Fact)> {
         let mut all = Vec::new();
         while let Some(due) = self.state.next_due().filter(|due| *due <= then) {
             self.now = self.now.max(due);
@@ -261,7 +261,7 @@ impl World {
         all
     }
 
-    pub(in crate::domain) fn drop_contacts(&mut self, name: &str) {
+    pub(crate) fn drop_contacts(&mut self, name: &str) {
         let user = self.user(name);
         let methods: Vec<_> =
             self.state.users[&user].contact_methods.iter().map(|method| method.id).collect();

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use super::Draft;
-use crate::domain::notify::limits::{BUNDLE_MAX, CLAIM_DEADLINE};
-use crate::domain::notify::queue::{Rank, RankQueue};
-use crate::domain::notify::state::FirstSend;
-use crate::domain::notify::{Fact, NotificationId};
-use crate::domain::time::Timestamp;
-use crate::domain::user::Channel;
+use crate::notify::limits::{BUNDLE_MAX, CLAIM_DEADLINE};
+use crate::notify::queue::{Rank, RankQueue};
+use crate::notify::state::FirstSend;
+use crate::notify::{Fact, NotificationId};
+use crate::user::Channel;
 
 impl Draft {
     /// Claims what is due, urgent notifications first and then the oldest, up to the capacity and except for `leaves`.

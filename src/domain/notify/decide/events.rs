@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use super::Draft;
 use super::outcomes::failed;
-use crate::domain::id::{ContactMethodId, IncidentNumber, ObjectId, ServiceId, UserId};
-use crate::domain::incident::PageId;
-use crate::domain::incidents::fact::{PageContact, PageStep, UserPaged};
-use crate::domain::notify::limits::{EVENTS_WAITING_MAX, MAIL_RETRY_AGE_MAX};
-use crate::domain::notify::state::{Notification, Page};
-use crate::domain::notify::{Fact, NotificationId};
-use crate::domain::purpose::Purpose;
-use crate::domain::sealed::Sealed;
-use crate::domain::user::{Channel, Urgency};
+use crate::id::{ContactMethodId, IncidentNumber, ObjectId, ServiceId, UserId};
+use crate::incident::PageId;
+use crate::incidents::fact::{PageContact, PageStep, UserPaged};
+use crate::notify::limits::{EVENTS_WAITING_MAX, MAIL_RETRY_AGE_MAX};
+use crate::notify::state::{Notification, Page};
+use crate::notify::{Fact, NotificationId};
+use crate::purpose::Purpose;
+use crate::sealed::Sealed;
+use crate::user::{Channel, Urgency};
 
 impl Draft {
     /// Plans a message to each object about each event. `first` names the first one.

@@ -14,10 +14,11 @@ mod slow_provider;
 #[cfg(test)]
 mod tests;
 
+use pd_base::time::Timestamp;
+
 use super::input::Input;
 use super::state::State;
 use super::{Fact, evolve};
-use crate::domain::time::Timestamp;
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Decision {

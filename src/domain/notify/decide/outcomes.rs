@@ -7,16 +7,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::mutants::{self, Mutant};
 use uuid::Uuid;
 
 use super::{Draft, retry};
-use crate::domain::incident::{NotifyOutcome, PageId};
-use crate::domain::notify::input::AttemptOutcome;
-use crate::domain::notify::state::Progress;
-use crate::domain::notify::{Fact, NotificationId};
-use crate::domain::purpose::Purpose;
-use crate::domain::user::Channel;
-use crate::mutants::{self, Mutant};
+use crate::incident::{NotifyOutcome, PageId};
+use crate::notify::input::AttemptOutcome;
+use crate::notify::state::Progress;
+use crate::notify::{Fact, NotificationId};
+use crate::purpose::Purpose;
+use crate::user::Channel;
 
 impl Draft {
     /// Handles an outcome from the process that claimed these.

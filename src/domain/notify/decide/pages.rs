@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::{Draft, retry};
-use crate::domain::id::{ContactMethodId, IncidentNumber, UserId};
-use crate::domain::incident::{CancelReason, PageId};
-use crate::domain::incidents;
-use crate::domain::incidents::fact::{FactName, PageContact, UserPaged};
-use crate::domain::notify::state::{AwaitedReport, Notification, Page};
-use crate::domain::notify::{Fact, NotificationId};
-use crate::domain::purpose::Purpose;
+use crate::id::{ContactMethodId, IncidentNumber, UserId};
+use crate::incident::{CancelReason, PageId};
+use crate::incidents;
+use crate::incidents::fact::{FactName, PageContact, UserPaged};
+use crate::notify::state::{AwaitedReport, Notification, Page};
+use crate::notify::{Fact, NotificationId};
+use crate::purpose::Purpose;
 
 impl Draft {
     /// Handles a fact of the incidents stage. Claimed notifications are not cancelled here: the process that sends them

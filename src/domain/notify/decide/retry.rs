@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use crate::domain::notify::limits::{
+use pd_base::time::Timestamp;
+
+use crate::notify::limits::{
     ATTEMPTS_MAX, BLOCKING_DELAY_MAX, MAIL_ATTEMPTS_MAX, MAIL_RETRY_AGE_MAX, MAIL_RETRY_CAP, RETRY_AFTER_MAX,
     RETRY_AGE_MAX, RETRY_BASE, RETRY_CAP,
 };
-use crate::domain::notify::state::Notification;
-use crate::domain::time::Timestamp;
+use crate::notify::state::Notification;
 
 /// Whether there may be another attempt.
 pub(super) fn within_budget(message: &Notification, now: Timestamp) -> bool {

@@ -1,13 +1,14 @@
 //! Urgent pages do not wait for a provider that is silent: the next contact method is used while the first outcome is
 //! still awaited. That includes messages which only wait for their turn behind others at such a provider.
 
+use pd_base::time::Timestamp;
+
 use super::Draft;
-use crate::domain::incident::PageId;
-use crate::domain::notify::limits::PROVIDER_PATIENCE;
-use crate::domain::notify::queue::{RANKS_FORMAT, Rank};
-use crate::domain::notify::state::Notification;
-use crate::domain::notify::{Fact, NotificationId};
-use crate::domain::time::Timestamp;
+use crate::incident::PageId;
+use crate::notify::limits::PROVIDER_PATIENCE;
+use crate::notify::queue::{RANKS_FORMAT, Rank};
+use crate::notify::state::Notification;
+use crate::notify::{Fact, NotificationId};
 
 /// Maximum number of pages that one decision checks, so that its facts fit into a journal entry.
 const CHECKS_MAX: usize = 512;

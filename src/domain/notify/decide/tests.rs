@@ -9,19 +9,19 @@ mod scripts;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use super::{Decision, decide};
-use crate::domain::id::{ContactMethodId, IdKey, IncidentNumber, ObjectId, ServiceId, UserId};
-use crate::domain::incident::{Agent, CancelReason, NotifyOutcome, PageId, ResolveReason};
-use crate::domain::incidents::fact::{Fact as Said, PageContact, PageStep, UserPaged};
-use crate::domain::notify::input::{AttemptOutcome, Input};
-use crate::domain::notify::state::State;
-use crate::domain::notify::{Fact, NotificationId};
-use crate::domain::purpose::Purpose;
-use crate::domain::sealed::Sealed;
-use crate::domain::time::Timestamp;
-use crate::domain::user::{Channel, Urgency};
+use crate::id::{ContactMethodId, IdKey, IncidentNumber, ObjectId, ServiceId, UserId};
+use crate::incident::{Agent, CancelReason, NotifyOutcome, PageId, ResolveReason};
+use crate::incidents::fact::{Fact as Said, PageContact, PageStep, UserPaged};
+use crate::notify::input::{AttemptOutcome, Input};
+use crate::notify::state::State;
+use crate::notify::{Fact, NotificationId};
+use crate::purpose::Purpose;
+use crate::sealed::Sealed;
+use crate::user::{Channel, Urgency};
 
 /// The processes of these tests.
 const US: Uuid = Uuid::from_u128(1);
@@ -149,7 +149,7 @@ fn step(state: &State, inputs: &[Input], now: Timestamp) -> Decision {
     let decision = decide(state, inputs, now);
     let mut replayed = state.clone();
     for fact in &decision.facts {
-        crate::domain::notify::evolve(&mut replayed, fact);
+        crate::notify::evolve(&mut replayed, fact);
     }
     assert_eq!(replayed, decision.state, "replay differs from decide");
     assert_eq!(decide(state, inputs, now), decision, "deciding again differs");

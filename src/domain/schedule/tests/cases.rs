@@ -1,7 +1,7 @@
 //! Schedules as people describe them, and who is on call.
 
 use super::notation::{check, instant, name, parse};
-use crate::domain::schedule::{LayerAbsence, ResolvedSchedule, Span};
+use crate::schedule::{LayerAbsence, ResolvedSchedule, Span};
 
 const WEEK: (&str, &str) = ("2026-01-05 00:00", "2026-01-12 00:00");
 

@@ -6,13 +6,13 @@ use std::time::Duration;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZoneDatabase;
 use jiff::{SignedDuration, ToSpan as _};
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 
 use super::notation::{schedule, user};
-use crate::domain::id::{IdKey, LayerId};
-use crate::domain::schedule::absence::Absences;
-use crate::domain::schedule::zone::Zone;
-use crate::domain::schedule::{Layer, ResolvedSchedule, Restriction, Shift, Span};
-use crate::domain::time::Timestamp;
+use crate::id::{IdKey, LayerId};
+use crate::schedule::absence::Absences;
+use crate::schedule::{Layer, ResolvedSchedule, Restriction, Shift, Span};
 
 const DAY: u64 = 24 * 60 * 60;
 

@@ -4,4 +4,4 @@
 mod cases;
 mod clocks;
 mod notation;
-pub(in crate::domain) mod properties;
+pub(crate) mod properties;

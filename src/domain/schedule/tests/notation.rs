@@ -7,14 +7,12 @@
 use std::time::Duration;
 
 use jiff::civil::DateTime;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 
-use crate::domain::id::{IdKey, LayerId, OverrideId, ScheduleId, UserId};
-use crate::domain::schedule::absence::Absences;
-use crate::domain::schedule::zone::Zone;
-use crate::domain::schedule::{
-    Layer, OnCallSource, Override, ResolvedSchedule, Restriction, Schedule, Span, gaps,
-};
-use crate::domain::time::Timestamp;
+use crate::id::{IdKey, LayerId, OverrideId, ScheduleId, UserId};
+use crate::schedule::absence::Absences;
+use crate::schedule::{Layer, OnCallSource, Override, ResolvedSchedule, Restriction, Schedule, Span, gaps};
 
 pub(super) const NAMES: [&str; 5] = ["ann", "bob", "cid", "dan", "eve"];
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];

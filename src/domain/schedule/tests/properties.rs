@@ -2,22 +2,22 @@
 
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use proptest::prelude::*;
 
 use super::notation::{NAMES, schedule, user};
-use crate::domain::id::{IdKey, LayerId, OverrideId};
-use crate::domain::schedule::absence::Absences;
-use crate::domain::schedule::{
+use crate::id::{IdKey, LayerId, OverrideId};
+use crate::schedule::absence::Absences;
+use crate::schedule::{
     Layer, OnCallSource, Override, ResolvedSchedule, Restriction, Schedule, Span, gaps, join_by_user,
     percentage,
 };
-use crate::domain::time::Timestamp;
 
 /// 2026-03-20T00:00:00Z, shortly before the clocks change in Europe.
 const START: Timestamp = Timestamp::from_millis(1_773_964_800_000);
 const HOUR: u64 = 3600;
 
-pub(in crate::domain) fn at(hours: u64) -> Timestamp {
+pub(crate) fn at(hours: u64) -> Timestamp {
     START.plus(Duration::from_secs(hours * HOUR))
 }
 
@@ -58,7 +58,7 @@ fn layers() -> impl Strategy<Value = Vec<Layer>> {
     })
 }
 
-pub(in crate::domain) fn schedules() -> impl Strategy<Value = (Schedule, Absences)> {
+pub(crate) fn schedules() -> impl Strategy<Value = (Schedule, Absences)> {
     let zone = prop_oneof![Just("Europe/Berlin"), Just("America/New_York"), Just("Australia/Lord_Howe")];
     let overrides = prop::collection::vec((0..5usize, 0..500u64, 1..60u64), 0..4);
     let absences = prop::collection::vec((0..5usize, 0..500u64, 1..60u64), 0..4);

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use crate::domain::time::Timestamp;
-use crate::tui::text::fine_span;
-use crate::wire::status::{OVERDUE_SECONDS, Process, ProcessReport, Status, Store};
+use pd_base::time::Timestamp;
+use pd_wire::status::{OVERDUE_SECONDS, Process, ProcessReport, Status, Store};
+
+use crate::text::fine_span;
 
 /// A process reports its status four times a minute; one that has missed several reports is silent.
 const SILENCE_MAX: Duration = Duration::from_secs(60);

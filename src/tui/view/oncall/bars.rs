@@ -1,16 +1,16 @@
 //! The range, the axis and the colours of the on-call chart.
 
 use jiff::civil::Time;
+use pd_base::time::Timestamp;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier, Style};
 
-use crate::domain::time::Timestamp;
-use crate::tui::gantt::{Chart, GAP, ICONS, LETTERS, instant};
-use crate::tui::model::Model;
-use crate::tui::model::oncall_data::TimeRange;
-use crate::tui::text::width;
-use crate::tui::theme::ThemeName;
+use crate::gantt::{Chart, GAP, ICONS, LETTERS, instant};
+use crate::model::Model;
+use crate::model::oncall_data::TimeRange;
+use crate::text::width;
+use crate::theme::ThemeName;
 
 /// The visible range: a sixth of it is in the past, unless it is scrolled.
 pub fn view_window(model: &Model) -> TimeRange {

@@ -1,5 +1,6 @@
 //! The chart of who is on call: the levels of each policy, then the layers of each schedule.
 
+use pd_base::time::Timestamp;
 use ratatui::Frame;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -9,12 +10,11 @@ use super::super::cells::put;
 use super::super::layout::Layout;
 use super::super::rows;
 use super::bars::{self, local_time, view_window};
-use crate::domain::time::Timestamp;
-use crate::tui::gantt::{Chart, Track};
-use crate::tui::model::Model;
-use crate::tui::model::oncall_data::{Policy, Schedule, ScheduleResult, Shift, TimeRange};
-use crate::tui::model::read::Reference;
-use crate::tui::text::{age, cut, fit};
+use crate::gantt::{Chart, Track};
+use crate::model::Model;
+use crate::model::oncall_data::{Policy, Schedule, ScheduleResult, Shift, TimeRange};
+use crate::model::read::Reference;
+use crate::text::{age, cut, fit};
 
 const EMPTY: &str = "no schedules, and nobody is on call: write policies and schedules into a file and \
                      `pd apply -f FILE`; docs/as-code.md shows one";

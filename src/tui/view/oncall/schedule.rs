@@ -1,5 +1,6 @@
 //! Details of a schedule: who is on call and who is next, gaps, overrides, coming shifts.
 
+use pd_base::time::Timestamp;
 use ratatui::Frame;
 use ratatui::style::Modifier;
 use ratatui::text::{Line, Span};
@@ -8,11 +9,10 @@ use super::super::layout::Layout;
 use super::super::rows;
 use super::bars::local_time;
 use super::chart::present;
-use crate::domain::time::Timestamp;
-use crate::tui::model::Model;
-use crate::tui::model::oncall_data::{Schedule, Shift};
-use crate::tui::model::read::names;
-use crate::tui::text::full_span;
+use crate::model::Model;
+use crate::model::oncall_data::{Schedule, Shift};
+use crate::model::read::names;
+use crate::text::full_span;
 
 /// Maximum number of listed gaps.
 const GAPS: usize = 20;

@@ -8,17 +8,17 @@ mod oncall;
 mod rate;
 mod services;
 
+use pd_base::time::Timestamp;
+use pd_wire::stream::{Change, Hello};
 use ratatui::buffer::Buffer;
 use serde_json::{Value, json};
 
 use super::layout;
-use crate::domain::time::Timestamp;
-use crate::tui::message::{Command, Message};
-use crate::tui::model::{ConnectionState, Model, Screen, Settings};
-use crate::tui::tests::{draw, row, script};
-use crate::tui::theme::{Theme, ThemeName};
-use crate::tui::update::update;
-use crate::wire::stream::{Change, Hello};
+use crate::message::{Command, Message};
+use crate::model::{ConnectionState, Model, Screen, Settings};
+use crate::tests::{draw, row, script};
+use crate::theme::{Theme, ThemeName};
+use crate::update::update;
 
 /// A Monday night.
 const NOW: &str = "2026-01-05T03:12:44Z";

@@ -4,7 +4,7 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 
 use super::*;
-use crate::tui::model::oncall_data::{OnCallResponse, Policy, Schedule, ScheduleResult, TimeRange, Zoom};
+use crate::model::oncall_data::{OnCallResponse, Policy, Schedule, ScheduleResult, TimeRange, Zoom};
 
 fn entry(start: &str, end: &str, user: &str) -> Value {
     json!({"start": start, "end": end, "user": reference(&format!("U{}", user.to_uppercase()), user)})
@@ -69,7 +69,7 @@ fn answer() -> OnCallResponse {
         {"targets": [target("S9", "schedule_reference", "lost")]},
     ]}));
     let failed = ScheduleResult::Failed {
-        schedule: crate::tui::model::read::Reference { id: "S3".to_owned(), name: "third".to_owned() },
+        schedule: crate::model::read::Reference { id: "S3".to_owned(), name: "third".to_owned() },
         reason: "the server refused".to_owned(),
     };
     OnCallResponse {

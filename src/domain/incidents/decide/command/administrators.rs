@@ -1,11 +1,12 @@
 //! Prevents a command from removing the last administrator.
 
+use pd_base::time::Timestamp;
+
 use super::check;
-use crate::domain::access::{ADMIN_TOKEN_LIFETIME_MIN, last_administrator};
-use crate::domain::command::{Actor, Rejection};
-use crate::domain::incidents::decide::draft::{Draft, Savepoint};
-use crate::domain::incidents::state::State;
-use crate::domain::time::Timestamp;
+use crate::access::{ADMIN_TOKEN_LIFETIME_MIN, last_administrator};
+use crate::command::{Actor, Rejection};
+use crate::incidents::decide::draft::{Draft, Savepoint};
+use crate::incidents::state::State;
 
 /// Rejects changes since the savepoint that remove the last administrator, except by commands from the server's own
 /// machine, where new tokens can be created.

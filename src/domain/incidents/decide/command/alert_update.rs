@@ -1,15 +1,15 @@
 //! What a sender changes about an alert: by the same rules as the commands of users.
 
 use super::{incident, responders, snooze};
-use crate::domain::command::{CommandOutput, IncidentChange, Rejection, StatusChange};
-use crate::domain::directions::AlertUpdate;
-use crate::domain::event::EventAddress;
-use crate::domain::incident::{Agent, AlertPosition};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
+use crate::command::{CommandOutput, IncidentChange, Rejection, StatusChange};
+use crate::directions::AlertUpdate;
+use crate::event::EventAddress;
+use crate::incident::{Agent, AlertPosition};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
 
 /// Each of these rules checks before it emits, so a rejection leaves nothing to roll back.
-pub(in crate::domain::incidents::decide) fn update_alert(
+pub(in crate::incidents::decide) fn update_alert(
     draft: &mut Draft,
     by: Agent,
     alert: AlertPosition,

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use super::{check, contact_method, execute_for};
-use crate::domain::answer::ANSWERS_FORMAT;
-use crate::domain::command::{Actor, CommandOutput, Operation, Rejection};
-use crate::domain::id::{ContactMethodId, IncidentNumber, UserId};
-use crate::domain::incident::{Incident, LogEntryKind, NotifyOutcome, Status};
-use crate::domain::incidents::decide::contact_method::{Recorded, record_outcome};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::decide::shifts;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::responder::Reply;
-use crate::domain::user::{Channel, User};
+use crate::answer::ANSWERS_FORMAT;
+use crate::command::{Actor, CommandOutput, Operation, Rejection};
+use crate::id::{ContactMethodId, IncidentNumber, UserId};
+use crate::incident::{Incident, LogEntryKind, NotifyOutcome, Status};
+use crate::incidents::decide::contact_method::{Recorded, record_outcome};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::shifts;
+use crate::incidents::fact::Fact;
+use crate::responder::Reply;
+use crate::user::{Channel, User};
 
 /// Executes the operations. The timelines of the incidents that they change say by which contact method the user answered.
 pub(super) fn answer(

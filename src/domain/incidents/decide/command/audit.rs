@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use serde_json::{Map, Value};
 
-use crate::domain::audit::{AuditAction, Change, Field, VALUE_CHARS_MAX};
-use crate::domain::command::{Command, Operation};
-use crate::domain::id::{MaintenanceWindowId, ObjectId};
-use crate::domain::incidents::decide::draft::{Draft, Savepoint};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::State;
-use crate::domain::rule::RuleScope;
-use crate::domain::time::Timestamp;
-use crate::kind::Kind;
+use crate::audit::{AuditAction, Change, Field, VALUE_CHARS_MAX};
+use crate::command::{Command, Operation};
+use crate::id::{MaintenanceWindowId, ObjectId};
+use crate::incidents::decide::draft::{Draft, Savepoint};
+use crate::incidents::fact::Fact;
+use crate::incidents::state::State;
+use crate::rule::RuleScope;
 
 /// Fields that are secret or carry no information.
 const OMITTED_FIELDS: [&str; 7] = ["id", "key", "sha256", "created_at", "beat", "read_at", "pings"];

@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use pd_base::kind::EVENTS_V2;
+
 use super::{check, integration, policy, service, token, user};
-use crate::domain::command::{
+use crate::command::{
     Bootstrap, CommandOutput, EscalationRuleFields, NewIntegration, NewToken, PolicyChange, Rejection,
     ServiceChange,
 };
-use crate::domain::id::{ContactMethodId, PolicyId, ServiceId, UserId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::policy::{Strategy, Target};
-use crate::domain::token::Scope;
-use crate::domain::user::{Channel, ContactHealth, ContactMethod};
-use crate::kind::EVENTS_V2;
+use crate::id::{ContactMethodId, PolicyId, ServiceId, UserId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::policy::{Strategy, Target};
+use crate::token::Scope;
+use crate::user::{Channel, ContactHealth, ContactMethod};
 
 /// Name of the first service and the first policy.
 const DEFAULT_NAME: &str = "default";

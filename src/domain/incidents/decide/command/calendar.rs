@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::check::{self, Errors, LABEL_MAX};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::id::CalendarId;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::schedule::changes::{ABSENCES_MAX, CalendarChange};
-use crate::domain::schedule::{Calendar, TIME_MAX, TIME_MIN};
-use crate::domain::user::User;
+use crate::command::{CommandOutput, Rejection};
+use crate::id::CalendarId;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::schedule::changes::{ABSENCES_MAX, CalendarChange};
+use crate::schedule::{Calendar, TIME_MAX, TIME_MIN};
+use crate::user::User;
 
 const CALENDARS_MAX: usize = 2_000;
 const USERS_MAX: usize = 1_000;

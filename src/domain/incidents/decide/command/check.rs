@@ -3,16 +3,17 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use crate::domain::command::Rejection;
-use crate::domain::desired::fold_name;
-use crate::domain::format;
-use crate::domain::id::{IncidentNumber, ObjectId, UserId};
-use crate::domain::incident::{Agent, Incident};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::table::Object;
-use crate::domain::schedule::zone::Zone;
+use pd_base::zone::Zone;
 
-pub(super) use crate::domain::errors::{Errors, LABEL_MAX, TEXT_MAX};
+use crate::command::Rejection;
+use crate::desired::fold_name;
+use crate::format;
+use crate::id::{IncidentNumber, ObjectId, UserId};
+use crate::incident::{Agent, Incident};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::table::Object;
+
+pub(super) use crate::errors::{Errors, LABEL_MAX, TEXT_MAX};
 
 impl Errors {
     /// Checks that an object exists; `path` is where the request names it.

@@ -1,13 +1,13 @@
 //! Commands about whether messages reach a contact method: tests, and the codes that confirm a new address.
 
 use super::check;
-use crate::domain::command::{Actor, CommandOutput, Rejection};
-use crate::domain::id::{ContactMethodId, UserId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::decide::page;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::purpose::Purpose;
-use crate::domain::user::{CONTACT_HEALTH_FORMAT, ContactHealth, ContactMethod, User};
+use crate::command::{Actor, CommandOutput, Rejection};
+use crate::id::{ContactMethodId, UserId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::page;
+use crate::incidents::fact::Fact;
+use crate::purpose::Purpose;
+use crate::user::{CONTACT_HEALTH_FORMAT, ContactHealth, ContactMethod, User};
 
 /// Sends a test message by each contact method. It contains the code, where one is to be confirmed.
 pub(super) fn test(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {

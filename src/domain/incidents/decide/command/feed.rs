@@ -1,13 +1,13 @@
 //! Commands about iCalendar feeds.
 
 use super::check::{self, Errors};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::id::FeedId;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::schedule::changes::NewFeed;
-use crate::domain::schedule::{Feed, FeedScope, Schedule};
-use crate::domain::user::User;
+use crate::command::{CommandOutput, Rejection};
+use crate::id::FeedId;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::schedule::changes::NewFeed;
+use crate::schedule::{Feed, FeedScope, Schedule};
+use crate::user::User;
 
 const FEEDS_MAX: usize = 10_000;
 

@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use super::check::{self, Errors, LABEL_MAX};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::format::MOVING_IN;
-use crate::domain::heartbeat::{Health, Heartbeat, HeartbeatChange, HeartbeatState, NewHeartbeat};
-use crate::domain::id::HeartbeatId;
-use crate::domain::incident::{Agent, ResolveReason};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::decide::{event, heartbeat as beats};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::service::Service;
+use crate::command::{CommandOutput, Rejection};
+use crate::format::MOVING_IN;
+use crate::heartbeat::{Health, Heartbeat, HeartbeatChange, HeartbeatState, NewHeartbeat};
+use crate::id::HeartbeatId;
+use crate::incident::{Agent, ResolveReason};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::{event, heartbeat as beats};
+use crate::incidents::fact::Fact;
+use crate::service::Service;
 
 const HEARTBEATS_MAX: usize = 10_000;
 const PERIOD_MIN: Duration = Duration::from_secs(10);

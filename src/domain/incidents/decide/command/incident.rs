@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use super::check::{self, Errors};
 use super::notes::NOTE_MAX;
-use crate::domain::command::{CommandOutput, IncidentChange, NewIncident, Rejection, StatusChange};
-use crate::domain::event::ellipsis;
-use crate::domain::id::{IncidentNumber, PolicyId, UserId};
-use crate::domain::incident::{Agent, EscalateReason, Incident, ResolveReason, UnacknowledgeReason};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::decide::{acknowledgement, escalation, event, urgency};
-use crate::domain::incidents::fact::{Cause, Fact, IncidentOpened};
-use crate::domain::policy::EscalationPolicy;
-use crate::domain::purpose::Purpose;
-use crate::domain::service::Service;
-use crate::domain::user::User;
+use crate::command::{CommandOutput, IncidentChange, NewIncident, Rejection, StatusChange};
+use crate::event::ellipsis;
+use crate::id::{IncidentNumber, PolicyId, UserId};
+use crate::incident::{Agent, EscalateReason, Incident, ResolveReason, UnacknowledgeReason};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::{acknowledgement, escalation, event, urgency};
+use crate::incidents::fact::{Cause, Fact, IncidentOpened};
+use crate::policy::EscalationPolicy;
+use crate::purpose::Purpose;
+use crate::service::Service;
+use crate::user::User;
 
 const TITLE_MAX: usize = 1024;
 const DETAILS_CHARS_MAX: usize = 1024;

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
+use pd_base::integration::IntegrationKind;
+use pd_base::integration::settings::Settings;
+
 use super::check::{self, Errors, LABEL_MAX};
-use crate::domain::command::{CommandOutput, NewIntegration, Rejection};
-use crate::domain::format;
-use crate::domain::id::{IntegrationId, ServiceId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::service::{Integration, IntegrationSetup, Service};
-use crate::integration::IntegrationKind;
-use crate::integration::settings::Settings;
+use crate::command::{CommandOutput, NewIntegration, Rejection};
+use crate::format;
+use crate::id::{IntegrationId, ServiceId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::service::{Integration, IntegrationSetup, Service};
 
 const INTEGRATIONS_MAX: usize = 100;
 /// Maximum size of the settings of all integrations of a service, as JSON: one fact holds the whole service.

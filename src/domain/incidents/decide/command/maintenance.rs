@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use pd_base::zone::Zone;
+
 use super::check::{self, Errors, TEXT_MAX};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::id::MaintenanceWindowId;
-use crate::domain::incident::Agent;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::maintenance::{MaintenanceWindow, WEEKLY_DURATION_MAX, Weekly, WindowChange};
-use crate::domain::schedule::zone::Zone;
-use crate::domain::service::Service;
+use crate::command::{CommandOutput, Rejection};
+use crate::id::MaintenanceWindowId;
+use crate::incident::Agent;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::maintenance::{MaintenanceWindow, WEEKLY_DURATION_MAX, Weekly, WindowChange};
+use crate::service::Service;
 
 /// Maximum number of current and future windows.
 const WINDOWS_MAX: usize = 1_000;
@@ -36,8 +37,7 @@ pub(super) fn create(
         created_at: now,
     };
     let mut errors = Errors::default();
-    let open =
-        draft.state.window_ends.range((now, MaintenanceWindowId(crate::domain::id::ObjectId::FIRST))..);
+    let open = draft.state.window_ends.range((now, MaintenanceWindowId(crate::id::ObjectId::FIRST))..);
     errors.unless(open.count() < WINDOWS_MAX, || {
         format!("there are {WINDOWS_MAX} maintenance windows: remove one first")
     });
@@ -186,7 +186,7 @@ pub(super) fn delete(draft: &mut Draft, id: MaintenanceWindowId) -> Result<Comma
 }
 
 /// Moves up to `room` windows that have ended to their next occurrence; returns their number.
-pub(in crate::domain::incidents::decide) fn process_due_windows(draft: &mut Draft, room: usize) -> usize {
+pub(in crate::incidents::decide) fn process_due_windows(draft: &mut Draft, room: usize) -> usize {
     let timers = draft.state.window_timers.iter();
     let due: Vec<_> = timers.take_while(|(at, _)| *at <= draft.now).take(room).copied().collect();
     for (_, id) in &due {

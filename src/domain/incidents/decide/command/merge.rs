@@ -1,13 +1,13 @@
 //! Merging: one incident takes the alerts of others, which are resolved.
 
 use super::check;
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{Agent, Incident, ReleaseReason, ResolveReason, Status};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::decide::group::ALERTS_MAX;
-use crate::domain::incidents::decide::{event, hold};
-use crate::domain::incidents::fact::Fact;
+use crate::command::{CommandOutput, Rejection};
+use crate::id::IncidentNumber;
+use crate::incident::{Agent, Incident, ReleaseReason, ResolveReason, Status};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::group::ALERTS_MAX;
+use crate::incidents::decide::{event, hold};
+use crate::incidents::fact::Fact;
 
 /// Maximum number of incidents per merge.
 const SOURCES_MAX: usize = 250;

@@ -43,13 +43,14 @@ pub(super) use maintenance::process_due_windows;
 pub(super) use notes::accepts_notes;
 pub(super) use schedule::preview;
 
+use pd_base::mutants::{self, Mutant};
+
 use super::draft::Draft;
 use super::handover;
-use crate::domain::action::ActionKind;
-use crate::domain::command::{Actor, Command, CommandOutput, CommandResult, Operation, Rejection};
-use crate::domain::format;
-use crate::domain::incidents::fact::Fact;
-use crate::mutants::{self, Mutant};
+use crate::action::ActionKind;
+use crate::command::{Actor, Command, CommandOutput, CommandResult, Operation, Rejection};
+use crate::format;
+use crate::incidents::fact::Fact;
 
 pub(super) fn decide(draft: &mut Draft, command: &Command) {
     if draft.state.command_results.contains_key(&command.id) {

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::check::{self, Errors, LABEL_MAX};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::{Agent, Incident, LogEntry, LogEntryKind};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::user::Role;
+use crate::command::{CommandOutput, Rejection};
+use crate::id::IncidentNumber;
+use crate::incident::{Agent, Incident, LogEntry, LogEntryKind};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::user::Role;
 
 pub(super) const NOTE_MAX: usize = 25_000;
 /// Maximum number of notes. Like links and status updates, they are never removed from the timeline.
@@ -17,7 +17,7 @@ const LINKS_MAX: usize = 50;
 const HREF_MAX: usize = 2_048;
 
 /// Whether the incident can take another note.
-pub(in crate::domain::incidents::decide) fn accepts_notes(draft: &Draft, number: IncidentNumber) -> bool {
+pub(in crate::incidents::decide) fn accepts_notes(draft: &Draft, number: IncidentNumber) -> bool {
     let notes = |what: &LogEntryKind| matches!(what, LogEntryKind::Annotated { .. });
     draft.incident(number).is_some_and(|incident| count_entries(incident, notes) < NOTES_MAX)
 }

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use super::check::{self, Errors};
-use crate::domain::command::{CommandOutput, NotificationRuleFields, Rejection};
-use crate::domain::format;
-use crate::domain::id::{NotificationRuleId, UserId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::shift_notice::ADVANCE_MAX;
-use crate::domain::user::{NOTICES_FORMAT, NotificationRule, Occasion, User};
+use crate::command::{CommandOutput, NotificationRuleFields, Rejection};
+use crate::format;
+use crate::id::{NotificationRuleId, UserId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::shift_notice::ADVANCE_MAX;
+use crate::user::{NOTICES_FORMAT, NotificationRule, Occasion, User};
 
 const RULES_MAX: usize = 100;
 const DELAY_MAX: Duration = Duration::from_secs(24 * 60 * 60);

@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use pd_base::kind::Kind;
+
 use super::check::{self, Errors};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::desired::DesiredObject;
-use crate::domain::id::ObjectId;
-use crate::domain::incidents::decide::draft::{Draft, Savepoint};
-use crate::domain::incidents::decide::publish;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::incidents::state::StoredObject;
-use crate::domain::incidents::table::AnyTable;
-use crate::kind::Kind;
+use crate::command::{CommandOutput, Rejection};
+use crate::desired::DesiredObject;
+use crate::id::ObjectId;
+use crate::incidents::decide::draft::{Draft, Savepoint};
+use crate::incidents::decide::publish;
+use crate::incidents::fact::Fact;
+use crate::incidents::state::StoredObject;
+use crate::incidents::table::AnyTable;
 
 /// Creates an object, or replaces the one with this id.
 pub(super) fn save(

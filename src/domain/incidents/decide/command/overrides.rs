@@ -1,17 +1,17 @@
 //! Commands about overrides.
 
+use pd_base::time::Timestamp;
+
 use super::check::{self, Errors};
 use super::schedule::{ENDED_KEPT_FOR, check_time};
-use crate::domain::command::CommandOutput;
-use crate::domain::command::Rejection;
-use crate::domain::format::MOVING_IN;
-use crate::domain::id::{OverrideId, ScheduleId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::schedule::changes::NewOverride;
-use crate::domain::schedule::{Override, Schedule};
-use crate::domain::time::Timestamp;
-use crate::domain::user::User;
+use crate::command::{CommandOutput, Rejection};
+use crate::format::MOVING_IN;
+use crate::id::{OverrideId, ScheduleId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::schedule::changes::NewOverride;
+use crate::schedule::{Override, Schedule};
+use crate::user::User;
 
 /// Maximum number of overrides of a schedule, including ended ones.
 const OVERRIDES_MAX: usize = 1_000;

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use super::team::{self, TeamAsset};
-use crate::domain::command::{CommandOutput, EscalationRuleFields, PolicyChange, Rejection};
-use crate::domain::id::{EscalationRuleId, ObjectId, PolicyId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::policy::{EscalationPolicy, EscalationRule, Target};
-use crate::domain::schedule::Schedule;
-use crate::domain::team_channel::TeamChannel;
-use crate::domain::user::User;
+use crate::command::{CommandOutput, EscalationRuleFields, PolicyChange, Rejection};
+use crate::id::{EscalationRuleId, ObjectId, PolicyId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::policy::{EscalationPolicy, EscalationRule, Target};
+use crate::schedule::Schedule;
+use crate::team_channel::TeamChannel;
+use crate::user::User;
 
 const LOOPS_MAX: u8 = 9;
 const RULES_MAX: usize = 20;

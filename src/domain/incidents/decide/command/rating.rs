@@ -1,11 +1,11 @@
 //! Ratings: whether an incident was worth a page.
 
 use super::check;
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::format::MOVING_IN;
-use crate::domain::id::{IncidentNumber, UserId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
+use crate::command::{CommandOutput, Rejection};
+use crate::format::MOVING_IN;
+use crate::id::{IncidentNumber, UserId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
 
 pub(super) fn rate(
     draft: &mut Draft,

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use super::check::{self, Errors, LABEL_MAX};
 use super::notes::count_entries;
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::id::{IncidentNumber, PolicyId, UserId};
-use crate::domain::incident::{Agent, Incident, LogEntryKind, UnreachedReason};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::decide::{escalation, page};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::purpose::Purpose;
-use crate::domain::responder::Reply;
-use crate::domain::user::User;
+use crate::command::{CommandOutput, Rejection};
+use crate::id::{IncidentNumber, PolicyId, UserId};
+use crate::incident::{Agent, Incident, LogEntryKind, UnreachedReason};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::{escalation, page};
+use crate::incidents::fact::Fact;
+use crate::purpose::Purpose;
+use crate::responder::Reply;
+use crate::user::User;
 
 /// Maximum number of responders of an incident.
 const RESPONDERS_MAX: usize = 100;

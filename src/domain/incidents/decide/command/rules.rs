@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::check::{self, Errors};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::desired::fold_name;
-use crate::domain::format::MOVING_IN;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::rule::{Actions, NAME_CHARS_MAX, PAUSE_MAX, RULES_MAX, Rule, RuleScope};
-use crate::domain::service::Service;
+use crate::command::{CommandOutput, Rejection};
+use crate::desired::fold_name;
+use crate::format::MOVING_IN;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::rule::{Actions, NAME_CHARS_MAX, PAUSE_MAX, RULES_MAX, Rule, RuleScope};
+use crate::service::Service;
 
 /// Replaces the whole list, or nothing.
 pub(super) fn set(draft: &mut Draft, scope: RuleScope, rules: &[Rule]) -> Result<CommandOutput, Rejection> {

@@ -3,17 +3,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+
 use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use super::team::{self, TeamAsset};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::format::MOVING_IN;
-use crate::domain::id::{LayerId, ObjectId, ScheduleId, UserId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::schedule::changes::{LayerFields, ScheduleChange};
-use crate::domain::schedule::{Calendar, Layer, Restriction, Schedule, TIME_MAX, TIME_MIN};
-use crate::domain::time::Timestamp;
-use crate::domain::user::User;
+use crate::command::{CommandOutput, Rejection};
+use crate::format::MOVING_IN;
+use crate::id::{LayerId, ObjectId, ScheduleId, UserId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::schedule::changes::{LayerFields, ScheduleChange};
+use crate::schedule::{Calendar, Layer, Restriction, Schedule, TIME_MAX, TIME_MIN};
+use crate::user::User;
 
 const SCHEDULES_MAX: usize = 5_000;
 const LAYERS_MAX: usize = 100;
@@ -82,7 +83,7 @@ fn apply_change(draft: &Draft, mut schedule: Schedule, change: &ScheduleChange, 
 }
 
 /// Applies a change to a temporary draft. Ignores other schedules, so that a copy may have any name.
-pub(in crate::domain::incidents::decide) fn preview(
+pub(in crate::incidents::decide) fn preview(
     draft: &mut Draft,
     id: Option<ScheduleId>,
     change: &ScheduleChange,

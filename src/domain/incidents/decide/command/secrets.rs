@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use super::check;
-use crate::domain::command::{CommandOutput, Rejection, ResealedKey};
-use crate::domain::id::IntegrationId;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::service::{Integration, SigningSecret};
-use crate::domain::subscriber::Endpoint;
-use crate::domain::user::User;
+use crate::command::{CommandOutput, Rejection, ResealedKey};
+use crate::id::IntegrationId;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::service::{Integration, SigningSecret};
+use crate::subscriber::Endpoint;
+use crate::user::User;
 
 /// Links contain the second of the latest revocation, so there can be only one revocation per second.
 pub(super) fn revoke_links(draft: &mut Draft) -> Result<CommandOutput, Rejection> {

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use super::incident;
-use crate::domain::command::{CommandOutput, Rejection, ServiceChange};
-use crate::domain::id::{ObjectId, ServiceId};
-use crate::domain::incident::Agent;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::policy::EscalationPolicy;
-use crate::domain::rule::{PAUSE_MAX, RuleScope};
-use crate::domain::service::{Grouping, Service, UrgencyRule};
-use crate::domain::user::Urgency;
+use crate::command::{CommandOutput, Rejection, ServiceChange};
+use crate::id::{ObjectId, ServiceId};
+use crate::incident::Agent;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::policy::EscalationPolicy;
+use crate::rule::{PAUSE_MAX, RuleScope};
+use crate::service::{Grouping, Service, UrgencyRule};
+use crate::user::Urgency;
 
 const TIMEOUT_MIN: Duration = Duration::from_secs(1);
 /// Minimum time between reminders.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::check;
 use super::incident::CHANGES_MAX;
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::id::IncidentNumber;
-use crate::domain::incident::Agent;
-use crate::domain::incidents::decide::acknowledgement;
-use crate::domain::incidents::decide::draft::Draft;
+use crate::command::{CommandOutput, Rejection};
+use crate::id::IncidentNumber;
+use crate::incident::Agent;
+use crate::incidents::decide::acknowledgement;
+use crate::incidents::decide::draft::Draft;
 
 const DURATION_MIN: Duration = Duration::from_secs(1);
 const DURATION_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);

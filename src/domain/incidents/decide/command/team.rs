@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::check::{self, Errors, TEXT_MAX};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::id::{PolicyId, ScheduleId, TeamId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::policy::EscalationPolicy;
-use crate::domain::schedule::Schedule;
-use crate::domain::shift_notice::ADVANCE_MAX;
-use crate::domain::team::{Member, Team, TeamChange};
-use crate::domain::user::{NOTICES_FORMAT, User};
+use crate::command::{CommandOutput, Rejection};
+use crate::id::{PolicyId, ScheduleId, TeamId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::policy::EscalationPolicy;
+use crate::schedule::Schedule;
+use crate::shift_notice::ADVANCE_MAX;
+use crate::team::{Member, Team, TeamChange};
+use crate::user::{NOTICES_FORMAT, User};
 
 const TEAMS_MAX: usize = 1_000;
 const MEMBERS_MAX: usize = 1_000;

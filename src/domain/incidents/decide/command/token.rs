@@ -1,12 +1,12 @@
 //! Commands about API tokens.
 
 use super::check::{self, Errors, LABEL_MAX};
-use crate::domain::command::{CommandOutput, NewToken, Rejection};
-use crate::domain::id::TokenId;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::token::Token;
-use crate::domain::user::User;
+use crate::command::{CommandOutput, NewToken, Rejection};
+use crate::id::TokenId;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::token::Token;
+use crate::user::User;
 
 const TOKENS_MAX: usize = 10_000;
 

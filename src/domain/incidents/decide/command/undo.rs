@@ -2,21 +2,20 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+
 use super::{check, undo_override};
-use crate::domain::action::{
-    ActionKind, LastAction, NotUndone, NotUndoneReason, UNDO_WITHIN, UndoResult, UndoState,
-};
-use crate::domain::command::{CommandOutput, IncidentChange, Rejection, StatusChange};
-use crate::domain::id::{IncidentNumber, UserId};
-use crate::domain::incident::{
+use crate::action::{ActionKind, LastAction, NotUndone, NotUndoneReason, UNDO_WITHIN, UndoResult, UndoState};
+use crate::command::{CommandOutput, IncidentChange, Rejection, StatusChange};
+use crate::id::{IncidentNumber, UserId};
+use crate::incident::{
     Agent, Incident, LevelPage, LogEntry, LogEntryKind, PageState, ResolveReason, Status, UnreachedReason,
 };
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::decide::{escalation, event, hold, page, urgency};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::purpose::Purpose;
-use crate::domain::time::Timestamp;
-use crate::domain::user::Urgency;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::{escalation, event, hold, page, urgency};
+use crate::incidents::fact::Fact;
+use crate::purpose::Purpose;
+use crate::user::Urgency;
 
 /// Executes a user's action on incidents, and saves the state before it for an undo.
 pub(super) fn act(

@@ -2,13 +2,13 @@
 
 use super::undo::cannot_undo;
 use super::{check, overrides};
-use crate::domain::action::{ActionKind, LastAction, OverrideChange, UndoResult};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::id::{OverrideId, ScheduleId, UserId};
-use crate::domain::incidents::decide::draft::{Draft, Savepoint};
-use crate::domain::incidents::fact::Fact;
-use crate::domain::schedule::changes::NewOverride;
-use crate::domain::schedule::{Override, Schedule, Span};
+use crate::action::{ActionKind, LastAction, OverrideChange, UndoResult};
+use crate::command::{CommandOutput, Rejection};
+use crate::id::{OverrideId, ScheduleId, UserId};
+use crate::incidents::decide::draft::{Draft, Savepoint};
+use crate::incidents::fact::Fact;
+use crate::schedule::changes::NewOverride;
+use crate::schedule::{Override, Schedule, Span};
 
 /// Creates an override, and remembers it for an undo.
 pub(super) fn create(

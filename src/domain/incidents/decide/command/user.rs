@@ -4,15 +4,13 @@ use std::time::Duration;
 
 use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use super::schedule;
-use crate::domain::channel::ExtraField;
-use crate::domain::command::{
-    CommandOutput, ContactMethodChange, NewContactMethod, NewUser, Rejection, UserChange,
-};
-use crate::domain::id::{ContactMethodId, NotificationRuleId, ObjectId, UserId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::sealed::Sealed;
-use crate::domain::user::{Channel, ContactHealth, ContactMethod, NotificationRule, Occasion, Urgency, User};
+use crate::channel::ExtraField;
+use crate::command::{CommandOutput, ContactMethodChange, NewContactMethod, NewUser, Rejection, UserChange};
+use crate::id::{ContactMethodId, NotificationRuleId, ObjectId, UserId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::sealed::Sealed;
+use crate::user::{Channel, ContactHealth, ContactMethod, NotificationRule, Occasion, Urgency, User};
 
 const NAME_MAX: usize = 100;
 const METHODS_MAX: usize = 50;

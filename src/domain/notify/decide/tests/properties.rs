@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 
 use super::*;
-use crate::domain::notify::limits::{BUNDLE_WINDOW, LIMITED_URGENT_WINDOW};
-use crate::domain::notify::queue::Rank;
-use crate::domain::notify::snapshot::{Record, records, restore};
+use crate::notify::limits::{BUNDLE_WINDOW, LIMITED_URGENT_WINDOW};
+use crate::notify::queue::Rank;
+use crate::notify::snapshot::{Record, records, restore};
 
 const CHANNELS: [Channel; 5] =
     [Channel::Email, Channel::Webhook, Channel::Sms, Channel::Console, Channel::Phone];

@@ -4,19 +4,19 @@
 
 use super::super::check::{self, Errors};
 use super::super::{heartbeat, integration, maintenance, object, policy, schedule, service, team, user};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::desired::Deletion;
-use crate::domain::heartbeat::Heartbeat;
-use crate::domain::id::{HeartbeatId, MaintenanceWindowId, ScheduleId, ServiceId, TeamId};
-use crate::domain::incident::Agent;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::decide::heartbeat as beats;
-use crate::domain::incidents::state::OpenCount;
-use crate::domain::maintenance::MaintenanceWindow;
-use crate::domain::policy::{EscalationRule, Target};
-use crate::domain::schedule::Schedule;
-use crate::domain::service::Service;
-use crate::domain::team::Team;
+use crate::command::{CommandOutput, Rejection};
+use crate::desired::Deletion;
+use crate::heartbeat::Heartbeat;
+use crate::id::{HeartbeatId, MaintenanceWindowId, ScheduleId, ServiceId, TeamId};
+use crate::incident::Agent;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::heartbeat as beats;
+use crate::incidents::state::OpenCount;
+use crate::maintenance::MaintenanceWindow;
+use crate::policy::{EscalationRule, Target};
+use crate::schedule::Schedule;
+use crate::service::Service;
+use crate::team::Team;
 
 pub(super) fn delete(draft: &mut Draft, by: Agent, gone: Deletion) -> Result<(), Rejection> {
     let done: Result<CommandOutput, Rejection> = match gone {

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::super::{check, heartbeat};
-use crate::domain::command::Rejection;
-use crate::domain::desired::DesiredHeartbeat;
-use crate::domain::heartbeat::{Heartbeat, HeartbeatChange, NewHeartbeat};
-use crate::domain::incident::Agent;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::service::Service;
+use crate::command::Rejection;
+use crate::desired::DesiredHeartbeat;
+use crate::heartbeat::{Heartbeat, HeartbeatChange, NewHeartbeat};
+use crate::incident::Agent;
+use crate::incidents::decide::draft::Draft;
+use crate::service::Service;
 
 pub(super) fn apply(draft: &mut Draft, by: Agent, wanted: &DesiredHeartbeat) -> Result<(), Rejection> {
     let service = super::id_of::<Service>(draft, &wanted.service, "service")?;

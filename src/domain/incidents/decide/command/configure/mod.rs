@@ -13,15 +13,15 @@ mod window;
 use std::sync::Arc;
 
 use super::{check, object};
-use crate::domain::command::{CommandOutput, Rejection};
-use crate::domain::desired::Desired;
-use crate::domain::id::{TeamId, UserId};
-use crate::domain::incident::Agent;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::table::Object;
-use crate::domain::rule::RuleScope;
-use crate::domain::team::Team;
-use crate::domain::user::User;
+use crate::command::{CommandOutput, Rejection};
+use crate::desired::Desired;
+use crate::id::{TeamId, UserId};
+use crate::incident::Agent;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::table::Object;
+use crate::rule::RuleScope;
+use crate::team::Team;
+use crate::user::User;
 
 /// Maximum number of objects per command.
 const OBJECTS_MAX: usize = 2_000;
@@ -45,7 +45,7 @@ pub(super) fn configure(
 }
 
 /// Applies every object that is accepted, and returns one result for each.
-pub(in crate::domain::incidents::decide) fn dry_run(
+pub(in crate::incidents::decide) fn dry_run(
     draft: &mut Draft,
     by: Agent,
     wanted: &[Desired],

@@ -2,12 +2,12 @@
 
 use super::super::policy;
 use super::{id_of, user_id};
-use crate::domain::command::{EscalationRuleFields, PolicyChange, Rejection};
-use crate::domain::desired::{DesiredLevel, DesiredPolicy, DesiredTarget};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::policy::{EscalationPolicy, EscalationRule, Target};
-use crate::domain::schedule::Schedule;
-use crate::domain::team_channel::TeamChannel;
+use crate::command::{EscalationRuleFields, PolicyChange, Rejection};
+use crate::desired::{DesiredLevel, DesiredPolicy, DesiredTarget};
+use crate::incidents::decide::draft::Draft;
+use crate::policy::{EscalationPolicy, EscalationRule, Target};
+use crate::schedule::Schedule;
+use crate::team_channel::TeamChannel;
 
 pub(super) fn apply(draft: &mut Draft, wanted: &DesiredPolicy) -> Result<(), Rejection> {
     let known = super::by_name::<EscalationPolicy>(draft, &wanted.name);

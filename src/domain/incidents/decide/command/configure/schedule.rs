@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+
 use super::super::team::{self, TeamAsset};
 use super::super::{check, schedule};
 use super::user_id;
-use crate::domain::command::Rejection;
-use crate::domain::desired::{DesiredLayer, DesiredSchedule};
-use crate::domain::id::{LayerId, ScheduleId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::incidents::fact::Fact;
-use crate::domain::schedule::changes::{LayerFields, ScheduleChange};
-use crate::domain::schedule::{Layer, Schedule};
-use crate::domain::time::Timestamp;
+use crate::command::Rejection;
+use crate::desired::{DesiredLayer, DesiredSchedule};
+use crate::id::{LayerId, ScheduleId};
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::fact::Fact;
+use crate::schedule::changes::{LayerFields, ScheduleChange};
+use crate::schedule::{Layer, Schedule};
 
 pub(super) fn apply(draft: &mut Draft, wanted: &DesiredSchedule) -> Result<(), Rejection> {
     let known = super::by_name::<Schedule>(draft, &wanted.name);

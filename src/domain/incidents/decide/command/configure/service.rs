@@ -2,13 +2,13 @@
 
 use super::super::{check, integration, rules as event_rules, service};
 use super::{by_name, id_of};
-use crate::domain::command::{NewIntegration, Rejection, ServiceChange};
-use crate::domain::desired::{DesiredIntegration, DesiredRule, DesiredService};
-use crate::domain::id::{IntegrationId, ServiceId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::policy::EscalationPolicy;
-use crate::domain::rule::{Actions, Rule, RuleScope};
-use crate::domain::service::Service;
+use crate::command::{NewIntegration, Rejection, ServiceChange};
+use crate::desired::{DesiredIntegration, DesiredRule, DesiredService};
+use crate::id::{IntegrationId, ServiceId};
+use crate::incidents::decide::draft::Draft;
+use crate::policy::EscalationPolicy;
+use crate::rule::{Actions, Rule, RuleScope};
+use crate::service::Service;
 
 pub(super) fn apply(draft: &mut Draft, wanted: &DesiredService) -> Result<(), Rejection> {
     let known = by_name::<Service>(draft, &wanted.name).map(|it| it.id);

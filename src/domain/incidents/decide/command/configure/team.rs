@@ -2,10 +2,10 @@
 
 use super::super::team;
 use super::user_id;
-use crate::domain::command::Rejection;
-use crate::domain::desired::{DesiredMember, DesiredTeam};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::team::{Member, Team, TeamChange};
+use crate::command::Rejection;
+use crate::desired::{DesiredMember, DesiredTeam};
+use crate::incidents::decide::draft::Draft;
+use crate::team::{Member, Team, TeamChange};
 
 pub(super) fn apply(draft: &mut Draft, wanted: &DesiredTeam) -> Result<(), Rejection> {
     let known = super::by_name::<Team>(draft, &wanted.name).map(|it| it.id);

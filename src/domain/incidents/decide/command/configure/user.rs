@@ -1,13 +1,13 @@
 //! Applies a desired user.
 
 use super::super::{check, notification_rule, user};
-use crate::domain::command::{
+use crate::command::{
     ContactMethodChange, NewContactMethod, NewUser, NotificationRuleFields, Rejection, UserChange,
 };
-use crate::domain::desired::{DesiredNotificationRule, DesiredUser};
-use crate::domain::id::{ContactMethodId, UserId};
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::user::{ContactMethod, NotificationRule, Occasion, Role, Urgency, User};
+use crate::desired::{DesiredNotificationRule, DesiredUser};
+use crate::id::{ContactMethodId, UserId};
+use crate::incidents::decide::draft::Draft;
+use crate::user::{ContactMethod, NotificationRule, Occasion, Role, Urgency, User};
 
 pub(super) fn apply(draft: &mut Draft, wanted: &DesiredUser) -> Result<(), Rejection> {
     let known = super::user_by_email(draft, &wanted.email.fingerprint);

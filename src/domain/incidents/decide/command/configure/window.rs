@@ -2,12 +2,12 @@
 
 use super::super::maintenance;
 use super::ids_of;
-use crate::domain::command::Rejection;
-use crate::domain::desired::DesiredWindow;
-use crate::domain::incident::Agent;
-use crate::domain::incidents::decide::draft::Draft;
-use crate::domain::maintenance::WindowChange;
-use crate::domain::service::Service;
+use crate::command::Rejection;
+use crate::desired::DesiredWindow;
+use crate::incident::Agent;
+use crate::incidents::decide::draft::Draft;
+use crate::maintenance::WindowChange;
+use crate::service::Service;
 
 pub(super) fn apply(draft: &mut Draft, by: Agent, wanted: &DesiredWindow) -> Result<(), Rejection> {
     let change = WindowChange {

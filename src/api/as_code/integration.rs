@@ -1,0 +1,80 @@
+//! Integrations in files.
+
+use std::sync::Arc;
+
+use pd_base::ids::Ids;
+use pd_base::integration::IntegrationKind;
+use pd_base::integration::settings::Settings;
+use pd_base::kind::EVENTS_V2;
+use pd_domain::desired::DesiredIntegration;
+use pd_domain::format;
+use pd_domain::incidents::state::State;
+use pd_domain::service::{Integration, IntegrationSetup};
+use pd_pipeline::keyring::Keyring;
+use pd_senders::Translator;
+use pd_wire::configuration as file;
+
+use super::reader::Reader;
+use super::{Secrets, secret_mark};
+
+pub(super) fn export(it: &Integration, secrets: Secrets<'_>) -> file::Integration {
+    file::Integration {
+        name: it.name.to_string(),
+        kind: (&*it.kind != EVENTS_V2).then(|| it.kind.to_string()),
+        key: secrets.key(it.routing_key),
+        secret: it
+            .secret
+            .as_ref()
+            .filter(|_| matches!(secrets, Secrets::Marked(_)))
+            .map(|it| secret_mark(&it.text)),
+        settings: (!it.settings.is_empty()).then(|| (*it.settings).clone()),
+    }
+}
+
+impl Reader<'_> {
+    pub(super) fn integration(&mut self, path: &str, it: &file::Integration) -> Option<DesiredIntegration> {
+        let (routing_key, drawn) =
+            self.key(path, it.key.as_ref().map(|key| key.replace('-', "")).as_deref())?;
+        let kind = it.kind.as_deref().unwrap_or(EVENTS_V2);
+        let kind = kind.parse::<IntegrationKind>().map_or(kind, |short| short.type_name()).into();
+        let setup = checked_setup(
+            self.cx.state,
+            self.cx.keyring,
+            self.cx.ids,
+            it.settings.clone(),
+            it.secret.as_deref(),
+        );
+        Some(DesiredIntegration {
+            name: it.name.trim().into(),
+            kind,
+            routing_key,
+            drawn,
+            setup: self.check(path, setup)?,
+        })
+    }
+}
+
+/// Checks settings and seals a secret, for a command.
+///
+/// # Errors
+/// The field that is invalid, and why.
+pub fn checked_setup(
+    state: &State,
+    keyring: &Keyring,
+    ids: &dyn Ids,
+    settings: Option<Settings>,
+    secret: Option<&str>,
+) -> Result<IntegrationSetup, String> {
+    // An older process that decided the command would drop them silently.
+    if let Some(reason) =
+        format::refusal(state.format, format::SENDERS).filter(|_| settings.is_some() || secret.is_some())
+    {
+        return Err(format!("settings: {reason}"));
+    }
+    settings.as_ref().map(Translator::new).transpose()?;
+    let secret = secret.map(|plain| keyring.seal_signing_secret(plain, ids)).transpose();
+    Ok(IntegrationSetup {
+        settings: settings.map(Arc::new),
+        secret: secret.map_err(|error| format!("secret: {error}"))?,
+    })
+}

@@ -1,0 +1,80 @@
+//! Escalation policies in files.
+
+use pd_base::kind::Kind;
+use pd_domain::command::PolicyChange;
+use pd_domain::desired::{Deletion, Desired, DesiredLevel, DesiredPolicy, DesiredTarget};
+use pd_domain::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
+use pd_domain::schedule::Schedule;
+use pd_domain::team_channel::TeamChannel;
+use pd_wire::configuration as file;
+
+use super::object::{ConfigObject, List};
+use super::reader::{Reader, each, names, path_of};
+use super::text::length;
+use super::{ConfigContext, Secrets};
+
+impl ConfigObject for EscalationPolicy {
+    type File = file::Policy;
+    const LIST: List<file::Policy> = |file| &mut file.escalation_policies;
+    const NAME: fn(&file::Policy) -> &str = |it| &it.name;
+    const DELETION: fn(Self::Id) -> Deletion = Deletion::Policy;
+
+    fn export(&self, cx: ConfigContext<'_>, _: Secrets<'_>) -> file::Policy {
+        let target = |target: &Target| match target {
+            Target::User(id) => file::Target { user: Some(cx.email(*id)), schedule: None },
+            Target::Schedule(id) => file::Target { user: None, schedule: Some(cx.name::<Schedule>(*id)) },
+        };
+        let level = |level: &EscalationRule| file::Level {
+            delay: length(level.delay),
+            targets: level.targets.iter().map(target).collect(),
+            channels: level.channels.iter().map(|id| cx.name::<TeamChannel>(*id)).collect(),
+            round_robin: level.strategy == Strategy::RoundRobin,
+        };
+        file::Policy {
+            name: self.name.to_string(),
+            description: self.description.as_deref().map(str::to_owned),
+            num_loops: self.num_loops,
+            hand_off_always: self.hand_off_always,
+            teams: cx.teams_of(self.id),
+            levels: self.rules.iter().map(level).collect(),
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>, _: usize, policy: &file::Policy) {
+        let path = path_of(Kind::Policy, &policy.name);
+        let desired = DesiredPolicy {
+            name: policy.name.trim().into(),
+            change: PolicyChange {
+                description: Some(policy.description.as_deref().map(Into::into)),
+                num_loops: Some(policy.num_loops),
+                hand_off_always: Some(policy.hand_off_always),
+                ..PolicyChange::default()
+            },
+            levels: each(&format!("{path}.levels"), &policy.levels, |path, it| reader.level(path, it)),
+            teams: policy.teams.as_deref().map(names),
+        };
+        reader.push(path, Desired::Policy(Box::new(desired)));
+    }
+}
+
+impl Reader<'_> {
+    fn level(&mut self, path: &str, level: &file::Level) -> Option<DesiredLevel> {
+        let targets = each(&format!("{path}.targets"), &level.targets, |path, it| self.target(path, it));
+        let delay = self.duration(path, "delay", Some(&level.delay))?;
+        let strategy = if level.round_robin { Strategy::RoundRobin } else { Strategy::AssignToEveryone };
+        Some(DesiredLevel { delay, targets, strategy, channels: names(&level.channels) })
+    }
+
+    fn target(&mut self, path: &str, target: &file::Target) -> Option<DesiredTarget> {
+        match (&target.user, &target.schedule) {
+            (Some(email), None) => {
+                self.user_fingerprint(&format!("{path}.user"), email).map(DesiredTarget::User)
+            }
+            (None, Some(name)) => Some(DesiredTarget::Schedule(name.trim().into())),
+            (Some(_), Some(_)) | (None, None) => {
+                self.report(path, "expected either `user` with an e-mail address or `schedule` with a name");
+                None
+            }
+        }
+    }
+}

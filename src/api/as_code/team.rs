@@ -1,0 +1,65 @@
+//! Teams in files. Schedules and policies name the teams that own them.
+
+use std::collections::BTreeSet;
+
+use pd_base::kind::Kind;
+use pd_domain::desired::{Deletion, Desired, DesiredMember, DesiredTeam};
+use pd_domain::id::ObjectId;
+use pd_domain::team::{Member, Team};
+use pd_wire::configuration as file;
+
+use super::object::{ConfigObject, List};
+use super::reader::{Reader, each, path_of};
+use super::text::{enum_name, length, parse_enum};
+use super::{ConfigContext, Secrets};
+
+impl ConfigObject for Team {
+    type File = file::Team;
+    const LIST: List<file::Team> = |file| &mut file.teams;
+    const NAME: fn(&file::Team) -> &str = |it| &it.name;
+    const DELETION: fn(Self::Id) -> Deletion = Deletion::Team;
+
+    fn export(&self, cx: ConfigContext<'_>, _: Secrets<'_>) -> file::Team {
+        let member = |it: &Member| file::Member { user: cx.email(it.user), role: Some(enum_name(it.role)) };
+        let mut members: Vec<_> = self.members.iter().map(member).collect();
+        members.sort_by_cached_key(|it| it.user.to_lowercase());
+        file::Team {
+            name: self.name.to_string(),
+            description: self.description.as_deref().map(str::to_owned),
+            members: Some(members),
+            test_before_shift: self.test_before_shift.map(length),
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>, _: usize, team: &file::Team) {
+        let path = path_of(Kind::Team, &team.name);
+        let mut seen = BTreeSet::new();
+        let mut member = |path: &str, it: &file::Member| {
+            let user = reader.user_fingerprint(&format!("{path}.user"), &it.user);
+            let role = reader.field(path, "role", it.role.as_deref(), parse_enum).unwrap_or_default();
+            let user = user?;
+            if !seen.insert(user.clone()) {
+                reader.report(&format!("{path}.user"), format!("`{}` is there twice: remove one", it.user));
+            }
+            Some(DesiredMember { user, role })
+        };
+        let members = team.members.as_ref().map(|all| each(&format!("{path}.members"), all, &mut member));
+        let desired = DesiredTeam {
+            name: team.name.trim().into(),
+            description: team.description.as_deref().map(Into::into),
+            members,
+            test_before_shift: reader.duration(&path, "test_before_shift", team.test_before_shift.as_ref()),
+        };
+        reader.push(path, Desired::Team(Box::new(desired)));
+    }
+}
+
+impl ConfigContext<'_> {
+    /// The names of the teams that own an object.
+    pub(super) fn teams_of(self, id: impl Into<ObjectId>) -> Option<Vec<String>> {
+        let teams = self.state.teams.referrers(id);
+        let mut names: Vec<_> = teams.map(|team| team.name.to_string()).collect();
+        names.sort_by_cached_key(|name| name.to_lowercase());
+        Some(names)
+    }
+}

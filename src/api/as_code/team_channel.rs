@@ -1,0 +1,54 @@
+//! Team channels in files. Levels of policies name them.
+
+use pd_base::kind::Kind;
+use pd_channels::check_team_address;
+use pd_domain::desired::{Deletion, Desired, DesiredObject};
+use pd_domain::id::ObjectId;
+use pd_domain::privacy::placeholder_id;
+use pd_domain::team_channel::TeamChannel;
+use pd_pipeline::keyring::endpoint::EndpointChange;
+use pd_wire::configuration as file;
+
+use super::object::{ConfigObject, List};
+use super::reader::{Reader, path_of};
+use super::{ConfigContext, Secrets, secret_mark};
+
+impl ConfigObject for TeamChannel {
+    type File = file::TeamChannel;
+    const LIST: List<file::TeamChannel> = |file| &mut file.team_channels;
+    const NAME: fn(&file::TeamChannel) -> &str = |it| &it.name;
+    const DELETION: fn(ObjectId) -> Deletion = |id| Deletion::Object(Kind::TeamChannel, id);
+
+    fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> file::TeamChannel {
+        let address = cx.keyring.open(&self.endpoint.key, &self.endpoint.address);
+        let address = address.unwrap_or_else(|error| format!("({error})"));
+        let (address, secret) = match secrets {
+            Secrets::VisibleTo(viewer) => (viewer.subscriber_address(self.id, address), None),
+            Secrets::Marked(_) => (address, self.endpoint.secret.as_ref().map(secret_mark)),
+        };
+        file::TeamChannel {
+            name: self.name.to_string(),
+            kind: self.channel.name().to_owned(),
+            address,
+            secret,
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>, _: usize, it: &file::TeamChannel) {
+        let (cx, path) = (reader.cx, path_of(Kind::TeamChannel, &it.name));
+        let known = cx.state.team_channels.with_name(&it.name).next();
+        let Some(channel) = reader.field(&path, "type", Some(&*it.kind), Self::channel_named) else { return };
+        let check = |text: &str| match placeholder_id(text) {
+            Some(_) if known.is_some() => Ok(None),
+            Some(_) => Err("it is hidden in this file: write the address itself".to_owned()),
+            None => check_team_address(channel, text).map(Some).map_err(String::from),
+        };
+        let Some(address) = reader.field(&path, "address", Some(&*it.address), check) else { return };
+        let change = EndpointChange { address, secret: it.secret.clone(), ..EndpointChange::default() };
+        let endpoint = cx.keyring.endpoint(known.map(|it| &it.endpoint), change, cx.ids);
+        let Some(endpoint) = reader.check(&path, endpoint) else { return };
+        let object = Self::requested(&it.name, channel, endpoint);
+        reader
+            .push(path, Desired::Object(Box::new(DesiredObject { nth: 0, object, references: Vec::new() })));
+    }
+}

@@ -1,0 +1,380 @@
+//! Users in files, with their contact methods and notification rules.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_channels::{ContactAddress, check_address};
+use pd_domain::channel::ExtraField;
+use pd_domain::command::NewContactMethod;
+use pd_domain::desired::{Deletion, Desired, DesiredNotificationRule, DesiredUser};
+use pd_domain::privacy::{address_placeholder, placeholder_id};
+use pd_domain::sealed::{Sealed, SealedKey};
+use pd_domain::user::{Channel, ContactMethod, Occasion, Urgency, User};
+use pd_wire::configuration as file;
+
+use super::object::{ConfigObject, List, Unmanaged};
+use super::reader::{Reader, each, path_of};
+use super::text::{duration, enum_name, length, parse_enum};
+use super::{ConfigContext, Secrets, secret_mark};
+
+impl ConfigObject for User {
+    type File = file::User;
+    const LIST: List<file::User> = |file| &mut file.users;
+    const NAME: fn(&file::User) -> &str = |it| &it.email;
+    const DELETION: fn(Self::Id) -> Deletion = Deletion::User;
+
+    fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> file::User {
+        let rules = self.notification_rules.iter().filter_map(|rule| {
+            let method = self.contact_method(rule.contact_method)?;
+            let (time, is_shift) =
+                ((!rule.delay.is_zero()).then(|| length(rule.delay)), rule.on.is_about_shifts());
+            Some(file::NotificationRule {
+                on: (rule.on != Occasion::Page).then(|| enum_name(rule.on)),
+                urgency: if is_shift { "" } else { rule.urgency.as_str() }.to_owned(),
+                contact_method: cx.method_name(self, method, secrets),
+                delay: time.clone().filter(|_| !is_shift),
+                before: time.filter(|_| is_shift),
+            })
+        });
+        let mut rules: Vec<_> = rules.collect();
+        // The order of rules means nothing; this one does not change when a rule is created again.
+        rules.sort_by_cached_key(|it| {
+            let delay =
+                duration(&it.delay.clone().or(it.before.clone()).unwrap_or_default()).unwrap_or_default();
+            (it.on.clone(), it.urgency.clone(), delay, it.contact_method.clone())
+        });
+        file::User {
+            email: cx.open(self, &self.email),
+            name: self.name.to_string(),
+            role: Some(enum_name(self.role)),
+            time_zone: Some(self.time_zone.to_string()),
+            job_title: self.job_title.as_deref().map(str::to_owned),
+            description: self.description.as_deref().map(str::to_owned),
+            color: Some(self.color.to_string()),
+            contact_methods: Some(
+                self.contact_methods.iter().map(|it| cx.contact_method(self, it, secrets)).collect(),
+            ),
+            notification_rules: Some(rules),
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>, index: usize, user: &file::User) {
+        let path = path_of(Kind::User, &user.email);
+        let email = match reader.email(&user.email) {
+            Ok(email) => email,
+            Err(refused) => return reader.report(&format!("users[{index}].email"), refused),
+        };
+        let known = reader.known_user(&reader.cx.keyring.fingerprint(&email));
+        let key = match known {
+            Some(known) => known.key.clone(),
+            None => reader.cx.keyring.new_user_key(reader.cx.ids),
+        };
+        let same = known.map(|known| &known.email);
+        let Some(address) = reader.seal(&path, known, &key, &email, same) else { return };
+        let role = reader.field(&path, "role", user.role.as_deref(), parse_enum);
+        let methods = user.contact_methods.as_ref().map(|methods| {
+            each(&format!("{path}.contact_methods"), methods, |path, it| reader.method(path, known, &key, it))
+        });
+        let rules = user.notification_rules.as_ref().map(|rules| {
+            let methods = reader.nameable_methods(known, methods.as_deref(), &email);
+            each(&format!("{path}.notification_rules"), rules, |path, it| {
+                reader.notification_rule(path, known, &methods, it)
+            })
+        });
+        let text = |text: &Option<String>| text.as_deref().map(Arc::from);
+        let desired = DesiredUser {
+            key,
+            email: address,
+            name: user.name.trim().into(),
+            role,
+            time_zone: user.time_zone.as_deref().and_then(|name| reader.zone(&path, name)),
+            job_title: text(&user.job_title),
+            description: text(&user.description),
+            color: text(&user.color),
+            contact_methods: methods,
+            notification_rules: rules,
+        };
+        reader.push(path, Desired::User(Box::new(desired)));
+    }
+
+    fn key(&self) -> String {
+        self.email.fingerprint.to_string()
+    }
+
+    fn file_key(reader: &Reader<'_>, user: &file::User) -> String {
+        reader.fingerprint(&user.email).to_string()
+    }
+
+    fn title(&self, cx: ConfigContext<'_>) -> String {
+        cx.open(self, &self.email)
+    }
+
+    fn unmanaged_parts(&self, desired: &Desired) -> Vec<Unmanaged> {
+        let Desired::User(desired) = desired else { return Vec::new() };
+        let Some(methods) = &desired.contact_methods else { return Vec::new() };
+        let missing = |it: &&ContactMethod| {
+            !methods.iter().any(|desired| {
+                desired.channel == it.channel && desired.address.fingerprint == it.address.fingerprint
+            })
+        };
+        let missing = self.contact_methods.iter().filter(missing);
+        missing
+            .map(|it| Unmanaged {
+                kind: "contact method",
+                name: format!("{} ({}) of {}", it.label, it.channel.name(), self.name),
+                deletion: Deletion::ContactMethod(self.id, it.id),
+            })
+            .collect()
+    }
+}
+
+impl ConfigContext<'_> {
+    fn address(self, user: &User, method: &ContactMethod, secrets: Secrets<'_>) -> String {
+        let plain = self.open(user, &method.address);
+        match secrets {
+            Secrets::VisibleTo(viewer) => viewer.address(user, method, plain),
+            Secrets::Marked(_) => plain,
+        }
+    }
+
+    fn contact_method(
+        self,
+        user: &User,
+        method: &ContactMethod,
+        secrets: Secrets<'_>,
+    ) -> file::ContactMethod {
+        let secret = method.secret.as_ref().filter(|_| matches!(secrets, Secrets::Marked(_)));
+        file::ContactMethod {
+            kind: method.channel.name().to_owned(),
+            label: method.label.to_string(),
+            address: self.address(user, method, secrets),
+            country_code: method.country_code,
+            send_short_email: method.send_short_email,
+            secret: secret.map(secret_mark),
+        }
+    }
+
+    /// By its label, unless another one of the user has the same.
+    fn method_name(self, user: &User, method: &ContactMethod, secrets: Secrets<'_>) -> String {
+        let same = |it: &&ContactMethod| it.label.trim().eq_ignore_ascii_case(method.label.trim());
+        if user.contact_methods.iter().filter(same).count() == 1 {
+            return method.label.to_string();
+        }
+        format!("{} {}", method.channel.name(), self.address(user, method, secrets))
+    }
+}
+
+/// A contact method that rules may name.
+struct NamedMethod {
+    channel: Channel,
+    label: String,
+    fingerprint: Arc<str>,
+}
+
+impl Reader<'_> {
+    /// Seals a text. An unchanged one keeps its stored form, because sealing it again would look like a change.
+    fn seal(
+        &mut self,
+        path: &str,
+        user: Option<&User>,
+        key: &SealedKey,
+        plain: &str,
+        present: Option<&Sealed>,
+    ) -> Option<Sealed> {
+        let plain = plain.trim();
+        if let (Some(user), Some(present)) = (user, present)
+            && self.cx.keyring.open(&user.key, present).is_ok_and(|text| text == plain)
+        {
+            return Some(present.clone());
+        }
+        let sealed = self.cx.keyring.seal(key, plain, self.cx.ids);
+        self.check(path, sealed.map_err(|error| error.to_string()))
+    }
+
+    /// The address in the file. A hidden one stands for an existing one of the same user, so that nobody can copy
+    /// another user's.
+    fn plain_address<'t>(&mut self, path: &str, user: Option<&User>, text: &'t str) -> Option<Cow<'t, str>> {
+        let Some(id) = placeholder_id(text) else { return Some(Cow::Borrowed(text)) };
+        let known = user.and_then(|user| {
+            let method = user.contact_methods.iter().find(|it| it.id.0 == id)?;
+            let plain = self.cx.open(user, &method.address);
+            // The beginning of a URL is visible: if it was changed, another address is meant.
+            (address_placeholder(method, &plain) == text.trim()).then_some(plain)
+        });
+        if known.is_none() {
+            self.report(
+                path,
+                "the address is hidden in this file and unknown for this user: write the address itself",
+            );
+        }
+        known.map(Cow::Owned)
+    }
+
+    fn method(
+        &mut self,
+        path: &str,
+        known: Option<&User>,
+        key: &SealedKey,
+        method: &file::ContactMethod,
+    ) -> Option<NewContactMethod> {
+        let channel = self.field(path, "type", Some(method.kind.trim()), Channel::named)?;
+        if let Some(reason) = channel.refusal(self.cx.state.format) {
+            self.report(&format!("{path}.type"), &reason);
+            return None;
+        }
+        let typed = self.plain_address(path, known, &method.address)?;
+        let (read, present) = match self.existing_method(known, channel, &typed, method.country_code) {
+            Some((read, present)) => (read, Some(present)),
+            None => {
+                let read = self.field(path, "address", Some(&*typed), |text| {
+                    check_address(channel, text, method.country_code).map_err(String::from)
+                })?;
+                let present = known.and_then(|user| self.method_by_address(user, channel, &read.address));
+                (read, present)
+            }
+        };
+        let address = self.seal(path, known, key, &read.address, present.map(|it| &it.address))?;
+        let old = present.and_then(|it| it.secret.as_ref());
+        let secret = match &method.secret {
+            Some(_) if channel.spec().extra != Some(ExtraField::Secret) => {
+                self.report(&format!("{path}.secret"), "this type has none: leave it out");
+                None
+            }
+            Some(secret) => self.seal(path, known, key, secret, old),
+            None => None,
+        };
+        let label = method.label.trim();
+        Some(NewContactMethod {
+            channel,
+            label: if label.is_empty() { channel.name().into() } else { label.into() },
+            address,
+            country_code: read.country_code,
+            send_short_email: method.send_short_email,
+            secret,
+        })
+    }
+
+    /// An existing contact method with exactly this address, which stays as it is: so exports of older releases can be
+    /// applied, and `pd check` reports what cannot work. They stored telephone numbers including the country's code.
+    fn existing_method<'u>(
+        &self,
+        known: Option<&'u User>,
+        channel: Channel,
+        typed: &str,
+        country_code: Option<u16>,
+    ) -> Option<(ContactAddress, &'u ContactMethod)> {
+        let typed = typed.trim().to_owned();
+        let read = check_address(channel, &typed, country_code).ok();
+        let within = read.filter(|_| country_code.is_none()).and_then(|read| read.with_country_code());
+        [Some(typed), within].into_iter().flatten().find_map(|address| {
+            let present = self.method_by_address(known?, channel, &address)?;
+            (present.country_code == country_code)
+                .then_some((ContactAddress { address, country_code: present.country_code }, present))
+        })
+    }
+
+    fn method_by_address<'u>(
+        &self,
+        user: &'u User,
+        channel: Channel,
+        plain: &str,
+    ) -> Option<&'u ContactMethod> {
+        let fingerprint = self.cx.keyring.fingerprint(plain);
+        user.contact_methods.iter().find(|it| it.channel == channel && it.address.fingerprint == fingerprint)
+    }
+
+    /// The contact methods that a user's rules may name: those in the file, then the existing ones.
+    fn nameable_methods(
+        &self,
+        known: Option<&User>,
+        desired: Option<&[NewContactMethod]>,
+        email: &str,
+    ) -> Vec<NamedMethod> {
+        let mut methods: Vec<NamedMethod> = Vec::new();
+        let mut add = |channel, label: &str, fingerprint: &Arc<str>| {
+            if !methods.iter().any(|it| it.channel == channel && it.fingerprint == *fingerprint) {
+                methods.push(NamedMethod {
+                    channel,
+                    label: label.to_owned(),
+                    fingerprint: fingerprint.clone(),
+                });
+            }
+        };
+        for it in desired.iter().copied().flatten() {
+            add(it.channel, &it.label, &it.address.fingerprint);
+        }
+        for it in known.iter().flat_map(|user| &user.contact_methods) {
+            add(it.channel, &it.label, &it.address.fingerprint);
+        }
+        if known.is_none() && desired.is_none() {
+            add(Channel::Email, "Default", &self.cx.keyring.fingerprint(email));
+        }
+        methods
+    }
+
+    fn notification_rule(
+        &mut self,
+        path: &str,
+        known: Option<&User>,
+        methods: &[NamedMethod],
+        rule: &file::NotificationRule,
+    ) -> Option<DesiredNotificationRule> {
+        let on: Occasion = self.field(path, "on", Some(rule.on.as_deref().unwrap_or("page")), parse_enum)?;
+        let (urgency, delay) = if on.is_about_shifts() {
+            if !rule.urgency.is_empty() || rule.delay.is_some() {
+                self.report(path, "a rule for shifts has no `urgency` and no `delay`: `before` says when");
+            }
+            (Urgency::High, self.duration(path, "before", rule.before.as_ref()))
+        } else {
+            if rule.before.is_some() {
+                self.report(path, "only a rule for shifts has `before`: add `on = \"shift_start\"`");
+            }
+            let urgency = self.field(path, "urgency", Some(&*rule.urgency), parse_enum)?;
+            (urgency, self.duration(path, "delay", rule.delay.as_ref()))
+        };
+        let named = match rule.contact_method.split_once(' ') {
+            Some((kind, text)) => format!("{kind} {}", self.plain_address(path, known, text)?),
+            None => rule.contact_method.clone(),
+        };
+        let found = self.find(methods, &named);
+        let found = self.check(&format!("{path}.contact_method"), found)?;
+        Some(DesiredNotificationRule {
+            on,
+            urgency,
+            delay: delay.unwrap_or(Duration::ZERO),
+            channel: found.channel,
+            address: found.fingerprint.clone(),
+        })
+    }
+
+    /// Finds a contact method by its label, or by its type and address.
+    fn find<'m>(&self, methods: &'m [NamedMethod], named: &str) -> Result<&'m NamedMethod, String> {
+        let named = named.trim();
+        let mut labelled = methods.iter().filter(|it| it.label.trim().eq_ignore_ascii_case(named));
+        match (labelled.next(), labelled.next()) {
+            (Some(method), None) => return Ok(method),
+            (Some(_), Some(_)) => {
+                return Err(format!(
+                    "several contact methods are called `{named}`: name it by type and address, such as `email ann@example.org`"
+                ));
+            }
+            (None, _) => {}
+        }
+        let by_address = named.split_once(' ').and_then(|(kind, text)| {
+            let channel = Channel::named(kind).ok()?;
+            let by = |text: &str| {
+                let fingerprint = self.cx.keyring.fingerprint(text);
+                methods.iter().find(|it| it.channel == channel && it.fingerprint == fingerprint)
+            };
+            let read = || check_address(channel, text, None).ok();
+            by(text).or_else(|| by(&read()?.address)).or_else(|| by(&read()?.with_country_code()?))
+        });
+        by_address.ok_or_else(|| {
+            let labels: Vec<_> = methods.iter().map(|it| format!("`{}`", it.label)).collect();
+            let labels = if labels.is_empty() { "none".to_owned() } else { labels.join(", ") };
+            format!("the user has no contact method `{named}`: it has {labels}")
+        })
+    }
+}

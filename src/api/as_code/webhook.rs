@@ -1,0 +1,107 @@
+//! Webhook subscriptions in files. Headers and secrets can be set and are never exported.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use pd_base::kind::Kind;
+use pd_channels::check_address;
+use pd_domain::channel::Channel;
+use pd_domain::desired::{Deletion, Desired, DesiredObject};
+use pd_domain::id::{ObjectId, ServiceId, TeamId};
+use pd_domain::incidents::state::StoredObject;
+use pd_domain::privacy::placeholder_id;
+use pd_domain::service::Service;
+use pd_domain::team::Team;
+use pd_domain::webhook::{Scope, WebhookSubscription};
+use pd_pipeline::keyring::endpoint::EndpointChange;
+use pd_wire::webhook::WebhookInFile;
+
+use super::object::{ConfigObject, List};
+use super::reader::{Reader, path_of};
+use super::{ConfigContext, Secrets, secret_mark};
+
+impl ConfigObject for WebhookSubscription {
+    type File = WebhookInFile;
+    const MAY_REPEAT: bool = true;
+
+    const LIST: List<WebhookInFile> = |file| &mut file.webhook_subscriptions;
+    const NAME: fn(&WebhookInFile) -> &str = |it| &it.description;
+    const DELETION: fn(ObjectId) -> Deletion = |id| Deletion::Object(Kind::Webhook, id);
+
+    fn export(&self, cx: ConfigContext<'_>, secrets: Secrets<'_>) -> WebhookInFile {
+        let endpoint = &self.endpoint;
+        let url =
+            cx.keyring.open(&endpoint.key, &endpoint.address).unwrap_or_else(|error| format!("({error})"));
+        let (service, team) = match self.scope {
+            Scope::Account => (None, None),
+            Scope::Service(id) => (Some(cx.name::<Service>(id)), None),
+            Scope::Team(id) => (None, Some(cx.name::<Team>(id))),
+        };
+        let (url, custom_headers, secret) = match secrets {
+            Secrets::VisibleTo(viewer) => (viewer.subscriber_address(self.id, url), None, None),
+            Secrets::Marked(_) => {
+                let headers = endpoint.headers.iter();
+                let headers: BTreeMap<_, _> =
+                    headers.map(|(name, value)| (name.to_string(), secret_mark(value))).collect();
+                (url, Some(headers), endpoint.secret.as_ref().map(secret_mark))
+            }
+        };
+        WebhookInFile {
+            description: self.description.to_string(),
+            url,
+            service,
+            team,
+            events: Some(self.events.iter().map(ToString::to_string).collect()),
+            active: Some(endpoint.active),
+            custom_headers,
+            secret,
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>, index: usize, it: &WebhookInFile) {
+        let cx = reader.cx;
+        let path = if it.description.trim().is_empty() {
+            format!("webhook_subscriptions[{index}]")
+        } else {
+            path_of(Kind::Webhook, &it.description)
+        };
+        let nth = reader.count::<Self>(it);
+        let known = cx.state.webhooks.with_name(&it.description).nth(nth);
+        let address = match placeholder_id(&it.url) {
+            Some(_) => None,
+            None => {
+                let check = |url: &str| check_address(Channel::Subscription, url, None).map_err(String::from);
+                let Some(url) = reader.field(&path, "url", Some(&*it.url), check) else { return };
+                Some(url.address)
+            }
+        };
+        let headers = it
+            .custom_headers
+            .as_ref()
+            .map(|headers| headers.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect());
+        let change = EndpointChange { address, headers, secret: it.secret.clone(), active: it.active };
+        let endpoint = cx.keyring.endpoint(known.map(|it| &it.endpoint), change, cx.ids);
+        let Some(endpoint) = reader.check(&path, endpoint) else { return };
+        // Replaced by the ids of these names when the command is decided.
+        let id = ObjectId::FIRST;
+        let (scope, reference) = match (&it.service, &it.team) {
+            (None, None) => (Scope::Account, None),
+            (Some(name), None) => (Scope::Service(ServiceId(id)), Some((Kind::Service, name))),
+            (None, Some(name)) => (Scope::Team(TeamId(id)), Some((Kind::Team, name))),
+            (Some(_), Some(_)) => return reader.report(&path, "it has a service and a team: remove one"),
+        };
+        let events = match &it.events {
+            Some(events) => events.iter().map(|event| Arc::from(event.trim())).collect(),
+            None => Self::all_events(),
+        };
+        let description = it.description.trim().into();
+        let object = Self { id, description, events, scope, endpoint, created_at: cx.now };
+        let references = reference.into_iter().map(|(kind, name)| (kind, Arc::from(name.trim()))).collect();
+        let object = Box::new(StoredObject::Webhook(object));
+        reader.push(path, Desired::Object(Box::new(DesiredObject { nth, object, references })));
+    }
+
+    fn title(&self, _: ConfigContext<'_>) -> String {
+        if self.description.is_empty() { self.id.to_string() } else { self.description.to_string() }
+    }
+}

@@ -1,0 +1,96 @@
+//! Maintenance windows in files.
+
+use std::sync::Arc;
+
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use pd_domain::desired::{Deletion, Desired, DesiredWindow};
+use pd_domain::maintenance::{MaintenanceWindow, Weekly, WindowChange};
+use pd_domain::service::Service;
+use pd_wire::configuration as file;
+
+use super::event_rule::condition;
+use super::object::{ConfigObject, List};
+use super::reader::{Reader, path_of};
+use super::text::{day, days, length, seconds_of_day, time_of_day, timestamp};
+use super::{ConfigContext, Secrets};
+
+impl ConfigObject for MaintenanceWindow {
+    type File = file::Window;
+    const MAY_REPEAT: bool = true;
+
+    const LIST: List<file::Window> = |file| &mut file.maintenance_windows;
+    const NAME: fn(&file::Window) -> &str = |it| &it.description;
+    const DELETION: fn(Self::Id) -> Deletion = Deletion::Window;
+
+    fn export(&self, cx: ConfigContext<'_>, _: Secrets<'_>) -> file::Window {
+        let weekly = self.weekly.as_ref().map(|weekly| file::Weekly {
+            time_zone: weekly.time_zone.to_string(),
+            days: weekly.days.iter().map(|number| day(*number)).collect(),
+            start: time_of_day(u32::from(weekly.minute) * 60),
+            duration: length(weekly.duration),
+            until: weekly.until.map(Timestamp::to_iso),
+        });
+        // The times of a recurring window move on by themselves.
+        let once = weekly.is_none();
+        file::Window {
+            description: self.description.to_string(),
+            services: self.services.iter().map(|id| cx.name::<Service>(*id)).collect(),
+            when: self.condition.as_ref().map(|it| it.source().to_string()),
+            start: once.then(|| self.start.to_iso()),
+            end: once.then(|| self.end.to_iso()),
+            weekly,
+        }
+    }
+
+    fn read(reader: &mut Reader<'_>, index: usize, window: &file::Window) {
+        let path = if window.description.trim().is_empty() {
+            format!("maintenance_windows[{index}]")
+        } else {
+            path_of(Kind::Window, &window.description)
+        };
+        let utc = Zone::utc();
+        let time = |text: &str| timestamp(&utc, text);
+        let start = reader.field(&path, "start", window.start.as_deref(), time);
+        let end = reader.field(&path, "end", window.end.as_deref(), time);
+        let weekly = window.weekly.as_ref().and_then(|it| reader.weekly(&format!("{path}.weekly"), it));
+        let last = weekly.as_ref().map_or(end, |weekly| weekly.until);
+        if last.is_some_and(|last| last <= reader.cx.now) {
+            return reader.read.notes.push(format!("{path}: it has ended, so it is ignored"));
+        }
+        let desired = DesiredWindow {
+            description: window.description.trim().into(),
+            nth: reader.count::<Self>(window),
+            services: window.services.iter().map(|name| Arc::from(name.trim())).collect(),
+            change: WindowChange {
+                condition: Some(condition(window.when.as_deref())),
+                start,
+                end,
+                weekly: Some(weekly),
+                ..WindowChange::default()
+            },
+        };
+        reader.push(path, Desired::Window(Box::new(desired)));
+    }
+
+    fn has_ended(&self, now: Timestamp) -> bool {
+        self.is_past(now)
+    }
+}
+
+impl Reader<'_> {
+    fn weekly(&mut self, path: &str, weekly: &file::Weekly) -> Option<Weekly> {
+        let days = self.field(path, "days", Some(&*weekly.days), days);
+        let minute = self.field(path, "start", Some(&*weekly.start), |text| {
+            let seconds = seconds_of_day(text)?;
+            let whole = u16::try_from(seconds / 60).ok().filter(|_| seconds.is_multiple_of(60));
+            whole.ok_or_else(|| format!("`{text}` is not a whole minute"))
+        });
+        let length = self.duration(path, "duration", Some(&weekly.duration));
+        let time_zone = self.zone(path, &weekly.time_zone)?;
+        let zone = Zone::named_or_utc(&time_zone);
+        let until = self.field(path, "until", weekly.until.as_deref(), |text| timestamp(&zone, text));
+        Some(Weekly { time_zone, days: days?, minute: minute?, duration: length?, until })
+    }
+}

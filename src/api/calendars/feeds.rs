@@ -1,0 +1,123 @@
+//! `/feeds` and `/ical`: an addition of `pd`. Calendar programs cannot log in, so each feed has a secret address.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{Path, State as Extract};
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderValue, StatusCode, header};
+use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::command::Operation;
+use pd_domain::id::{FeedId, UserId};
+use pd_domain::schedule::changes::NewFeed;
+use pd_domain::schedule::{Feed, FeedScope, Span};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::feed as wire;
+use pd_wire::rest::feed::FeedCreate;
+use pd_wire::rest::reference::Reference;
+
+use super::ical;
+use crate::configuration::tokens;
+use crate::rest::auth::{find_by_secret, sha256_hex};
+use crate::rest::body::Body;
+use crate::rest::context::{Api, RequestContext};
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::{id_in_path, id_of};
+use crate::rest::listing::Order;
+use crate::rest::reply;
+use crate::rest::resource::{Resource, get, list};
+use crate::routes::{Routes, SelfService};
+use crate::view::View;
+
+/// How far back and ahead a feed goes.
+const BACK: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+const AHEAD: Duration = Duration::from_secs(180 * 24 * 60 * 60);
+
+pub(crate) fn routes() -> Routes {
+    let own = SelfService::CheckedByHandler("of one's own shifts");
+    Routes::default()
+        .get("/feeds", Observe, list::<Feed>)
+        .post("/feeds", Configure, create)
+        .or_self(own)
+        .get("/feeds/{id}", Observe, get::<Feed>)
+        .delete("/feeds/{id}", Configure, delete)
+        .or_self(own)
+}
+
+impl Resource for Feed {
+    type Shown = wire::Feed;
+    const ORDER: Order = Order::Age;
+    const DELETE: fn(FeedId) -> Operation = |id| Operation::RevokeFeed { id };
+
+    /// Without the address, which only the answer to the creation has.
+    fn show(&self, view: &View<'_>) -> Result<wire::Feed, Error> {
+        let of = match self.of {
+            FeedScope::User(id) => view.reference(id),
+            FeedScope::Schedule(id) => view.reference(id),
+        };
+        let summary = of.summary.as_ref().map(|name| format!("shifts of {name}"));
+        Ok(wire::Feed {
+            head: Reference { summary, html_url: None, ..view.head(self) },
+            of,
+            created_at: self.created_at.to_iso(),
+            url: None,
+        })
+    }
+}
+
+/// Only this answer shows the address.
+async fn create(mut cx: RequestContext, Body(One(new)): Body<One<FeedCreate>>) -> Reply {
+    let kind = new.of.kind.as_deref().unwrap_or_default();
+    let of = match kind.strip_suffix("_reference").unwrap_or(kind) {
+        "user" => FeedScope::User(id_of("feed.of", &new.of)?),
+        "schedule" => FeedScope::Schedule(id_of("feed.of", &new.of)?),
+        _ => {
+            return Err(Error::invalid(format!(
+                "feed.of.type: `{kind}` is not one of user_reference, schedule_reference"
+            )));
+        }
+    };
+    cx.require_permission_for(user_of(of))?;
+    let ids = &cx.deps().ids;
+    // Twice as long as a token, because attempts to guess an address are not limited.
+    let secret = format!("{}{}", tokens::random_token(&**ids), tokens::random_token(&**ids));
+    let sha256: Arc<str> = sha256_hex(&secret).into();
+    let ask = Operation::IssueFeed(Box::new(NewFeed { sha256: sha256.clone(), of }));
+    let id = cx.submit_new(ask, None, "feed").await?;
+    let kept = cx.object::<Feed>(id.as_str())?;
+    // A request repeated with its idempotency key gets the existing feed, whose address is not stored.
+    let url = (kept.sha256 == sha256).then(|| cx.links.api("ical", format_args!("{secret}.ics")));
+    reply::created(wire::Feed { url, ..kept.show(&cx.view()?)? })
+}
+
+async fn delete(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let key: FeedId = id_in_path("feed", &id)?;
+    cx.require_permission_for(cx.state.feeds.get(&key).and_then(|feed| user_of(feed.of)))?;
+    cx.submit(Feed::DELETE(key), Some(&id)).await?;
+    reply::no_content()
+}
+
+/// The user whose shifts the feed shows; `None`: it shows a schedule.
+fn user_of(of: FeedScope) -> Option<UserId> {
+    match of {
+        FeedScope::User(id) => Some(id),
+        FeedScope::Schedule(_) => None,
+    }
+}
+
+/// `GET /ical/{secret}.ics`: no token, the address is the secret
+pub(crate) async fn ical(Extract(api): Extract<Arc<Api>>, Path(file): Path<String>) -> Response {
+    let state = api.deps.incidents.borrow().clone();
+    let find = |secret| find_by_secret(state.feeds.values(), secret, |feed| &feed.sha256);
+    let Some(feed) = file.strip_suffix(".ics").and_then(find) else {
+        // The same answer whatever was wrong, so that it reveals nothing about secrets.
+        return Error::not_found("no such calendar").into_response();
+    };
+    let now = api.deps.clock.now();
+    let range = Span { start: now.minus(BACK), end: now.plus(AHEAD) };
+    let text = ical::write(&state, feed.of, range, now);
+    let kind = HeaderValue::from_static("text/calendar; charset=utf-8");
+    let private = HeaderValue::from_static("private, max-age=300");
+    let headers = [(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, private)];
+    (StatusCode::OK, headers, text).into_response()
+}

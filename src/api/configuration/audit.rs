@@ -1,0 +1,150 @@
+//! `/audit/records`: who changed what in the configuration.
+
+use http::StatusCode;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_domain::access::Access::Administer;
+use pd_domain::audit::Change;
+use pd_wire::rest::audit as wire;
+use pd_wire::rest::reference::Reference;
+
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
+use crate::routes::Routes;
+use crate::view::View;
+
+const LIMIT_DEFAULT: usize = 100;
+const LIMIT_MAX: usize = 1_000;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/audit/records", Administer, records)
+}
+
+/// The newest first.
+async fn records(cx: RequestContext) -> Reply {
+    let asked = RecordQuery::parse(&cx)?;
+    let view = cx.view()?;
+    let mut found: Vec<&Change> = Vec::new();
+    for change in cx.state.audit.iter().rev() {
+        if asked.matches(change) {
+            found.push(change);
+        }
+        // One more than the limit shows whether there are more.
+        if found.len() > asked.limit {
+            break;
+        }
+    }
+    let more = found.len() > asked.limit;
+    found.truncate(asked.limit);
+    let next = found.last().filter(|_| more).map(|last| last.number.to_string());
+    let answer = wire::Records {
+        records: found.iter().map(|change| to_wire(&view, change)).collect(),
+        limit: u32::try_from(asked.limit).unwrap_or(u32::MAX),
+        next_cursor: next,
+    };
+    Ok(reply::json(StatusCode::OK, &answer))
+}
+
+/// The names of resource types: in filters and paths, and in records.
+fn resource_types() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let kinds = Kind::ALL.iter().filter(|kind| **kind != Kind::Priority).map(|kind| {
+        let names = kind.names();
+        // A list of rules is one resource.
+        (names.plural, if *kind == Kind::EventRule { names.plural } else { names.singular })
+    });
+    kinds.chain([("page_links", "page_links")])
+}
+
+struct RecordQuery {
+    limit: usize,
+    /// Only changes with a lower number.
+    before: u64,
+    since: Option<Timestamp>,
+    until: Option<Timestamp>,
+    actions: Vec<String>,
+    kinds: Vec<&'static str>,
+}
+
+impl RecordQuery {
+    fn parse(cx: &RequestContext) -> Result<Self, Error> {
+        let query = &cx.query;
+        let wrong = |name: &str, text: &str, expected: &str| {
+            Error::invalid(format!("{name}: `{text}` is not {expected}"))
+        };
+        let limit = match query.get("limit") {
+            None => LIMIT_DEFAULT,
+            Some(text) => {
+                let limit = text.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit));
+                limit.ok_or_else(|| wrong("limit", text, "a number from 1 to 1000"))?
+            }
+        };
+        let before = match query.get("cursor").filter(|text| !text.is_empty()) {
+            None => u64::MAX,
+            Some(text) => text.parse().map_err(|_| wrong("cursor", text, "a cursor from an answer"))?,
+        };
+        let time = |name: &str| {
+            let text = query.get(name);
+            let expected = "a time in ISO 8601";
+            text.map(|text| Timestamp::parse(text).ok_or_else(|| wrong(name, text, expected))).transpose()
+        };
+        let actions: Vec<String> = query.all("actions").map(str::to_owned).collect();
+        if let Some(text) = actions.iter().find(|it| !["create", "update", "delete"].contains(&it.as_str())) {
+            return Err(wrong("actions[]", text, "one of create, update, delete"));
+        }
+        let kind = |text: &str| {
+            let known = resource_types().find(|(plural, recorded)| [*plural, *recorded].contains(&text));
+            known.map(|(_, recorded)| recorded).ok_or_else(|| {
+                let all: Vec<&str> = resource_types().map(|(plural, _)| plural).collect();
+                wrong("root_resource_types[]", text, &format!("one of {}", all.join(", ")))
+            })
+        };
+        let kinds = query.all("root_resource_types").map(kind).collect::<Result<_, _>>()?;
+        Ok(Self { limit, before, since: time("since")?, until: time("until")?, actions, kinds })
+    }
+
+    fn matches(&self, change: &Change) -> bool {
+        change.number < self.before
+            && self.since.is_none_or(|since| change.at >= since)
+            && self.until.is_none_or(|until| change.at < until)
+            && (self.actions.is_empty() || self.actions.iter().any(|it| it == change.action.as_str()))
+            && (self.kinds.is_empty() || self.kinds.contains(&&*change.kind))
+    }
+}
+
+fn to_wire(view: &View<'_>, change: &Change) -> wire::Record {
+    let actor = change.actor.user.map_or_else(|| view.account(), |user| view.reference(user));
+    let token = change.actor.token.map(|id| {
+        let label = view.state.tokens.get(&id).map(|token| token.label.to_string());
+        label.unwrap_or_else(|| format!("revoked token {id}"))
+    });
+    let collection = resource_types().find(|(_, recorded)| *recorded == &*change.kind);
+    let collection = collection.map_or("", |(plural, _)| plural);
+    let resource = match change.object {
+        Some(id) => view.nested_reference(&change.kind, collection, id, Some(&change.name)),
+        None => Reference {
+            id: change.kind.to_string(),
+            kind: format!("{}_reference", change.kind),
+            summary: Some(change.name.to_string()),
+            ..Reference::default()
+        },
+    };
+    let text = |side: &Option<std::sync::Arc<str>>| side.as_deref().map(str::to_owned);
+    let field = |field: &pd_domain::audit::Field| wire::Field {
+        name: field.name.to_string(),
+        before_value: text(&field.before),
+        value: text(&field.after),
+    };
+    wire::Record {
+        id: change.number.to_string(),
+        execution_time: change.at.to_iso(),
+        actors: vec![actor],
+        method: wire::Method {
+            kind: if token.is_some() { "api_token" } else { "none" }.to_owned(),
+            description: token,
+        },
+        root_resource: resource.clone(),
+        action: change.action.as_str().to_owned(),
+        details: wire::Details { resource, fields: change.fields.iter().map(field).collect() },
+    }
+}

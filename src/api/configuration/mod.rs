@@ -1,0 +1,312 @@
+//! `/configuration`: an addition of `pd`. Exports and applies everything that configuration files may hold.
+
+pub(crate) mod audit;
+pub mod tokens;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use pd_domain::access::Access::{Administer, Configure, Observe};
+use pd_domain::command::{CommandOutput, Operation, Rejection};
+use pd_domain::desired::{Deletion, Desired, fold_name};
+use pd_domain::id::PriorityId;
+use pd_domain::incident::Agent;
+use pd_domain::incidents::decide::{dry_run_configuration, keeps_administrator};
+use pd_domain::incidents::state::State;
+use pd_domain::team::Team;
+use pd_wire::configuration::{Apply, Configuration, Plan, UnmanagedObject};
+use serde::Serialize;
+
+use super::routes::Routes;
+use crate::as_code::{self, ConfigContext, DesiredConfig, Unmanaged, export_marked};
+use crate::rest::body::LargeBody;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
+
+/// Number of objects tried before other tasks may run.
+const STEP: usize = 50;
+/// Approximate size of one command; the facts that it leads to must fit into one journal entry.
+const COMMAND_BYTES: usize = 160 << 10;
+const OBJECT_BYTES_MAX: usize = 320 << 10;
+const ERRORS_MAX: usize = 200;
+/// Names of fields in the rules' errors, and in files.
+const FIELD_NAMES: [(&str, &str); 4] = [
+    ("schedule_layers[", "layers["),
+    ("rotation_turn_length_seconds", "turn"),
+    ("rotation_virtual_start", "rotation_start"),
+    ("recurrence", "weekly"),
+];
+
+pub(super) fn routes() -> Routes {
+    Routes::default().get("/configuration", Observe, export).post("/configuration", Administer, apply).post(
+        "/configuration/on_call",
+        Configure,
+        apply_on_call,
+    )
+}
+
+async fn export(cx: RequestContext) -> Reply {
+    let priorities = priorities(&cx)?;
+    let now = cx.deps().clock.now();
+    let viewer = cx.view()?.viewer;
+    reply::one(as_code::export(config_context(&cx, &cx.state, &priorities, now), &viewer))
+}
+
+/// Plans the changes, and applies them unless it is a dry run.
+async fn apply(mut cx: RequestContext, LargeBody(asked, _place): LargeBody<Apply>) -> Reply {
+    let Apply { configuration, dry_run, prune, expect } = asked;
+    let DryRun { plan, desired: wanted, state } = plan(&cx, configuration, prune).await?;
+    if dry_run {
+        return reply::one(plan);
+    }
+    if expect.is_some_and(|seen| seen != plan.digest) {
+        return Err(Error::conflict(
+            "the configuration has changed since the plan was made: check the new plan",
+        ));
+    }
+    submit_commands(&mut cx, wanted, &state).await?;
+    reply::one(Plan { applied: true, ..plan })
+}
+
+/// The same for schedules and escalation policies alone, which managers may change, too.
+async fn apply_on_call(cx: RequestContext, body: LargeBody<Apply>) -> Reply {
+    if !body.0.configuration.is_on_call_only() {
+        return Err(Error::invalid("configuration: only schedules and escalation_policies are taken here"));
+    }
+    apply(cx, body).await
+}
+
+/// The result of trying a configuration on a copy of the state.
+struct DryRun {
+    plan: Plan,
+    desired: Vec<Desired>,
+    /// The state after the changes.
+    state: State,
+}
+
+async fn plan(cx: &RequestContext, configuration: Configuration, prune: bool) -> Result<DryRun, Error> {
+    let priorities = priorities(cx)?;
+    let now = cx.deps().clock.now();
+    let before = config_context(cx, &cx.state, &priorities, now);
+    let read = as_code::read(before, configuration).map_err(invalid_configuration)?;
+    let DesiredConfig {
+        desired: mut wanted,
+        names: mut called,
+        mut notes,
+        generated_keys: drawn,
+        unmanaged: nameless,
+    } = read;
+    if prune {
+        refuse_self_removal(cx, &nameless)?;
+        for it in &nameless {
+            wanted.push(Desired::Gone(it.deletion));
+            called.push(format!("{} `{}`", it.kind, it.name));
+        }
+    }
+    let (state, wanted) = try_changes(cx, wanted, &called, now).await?;
+    keeps_administrator(&cx.state, &state, now).map_err(|rejection| {
+        invalid_configuration(lines(rejection).map(|error| format!("users: {error}")).collect())
+    })?;
+    let after = ConfigContext { state: &state, ..before };
+    let changes = as_code::changes(&export_marked(before, &drawn), &export_marked(after, &drawn));
+    tokio::task::yield_now().await;
+    let effects = as_code::effects(&cx.state, after);
+    notes.extend(effects.skipped.iter().map(|name| {
+        format!(
+            "schedules[\"{name}\"]: changes of who is on call were not computed, because that would take too long"
+        )
+    }));
+    let unnamed = nameless.iter().filter(|_| !prune);
+    let unnamed =
+        unnamed.map(|it| UnmanagedObject { kind: it.kind.to_owned(), name: it.name.clone() }).collect();
+    let digest = as_code::digest(&changes);
+    Ok(DryRun {
+        plan: Plan { digest, applied: false, changes, effects: effects.moves, unnamed, notes },
+        desired: wanted,
+        state,
+    })
+}
+
+fn config_context<'a>(
+    cx: &'a RequestContext,
+    state: &'a State,
+    priorities: &'a BTreeMap<String, PriorityId>,
+    now: Timestamp,
+) -> ConfigContext<'a> {
+    ConfigContext { state, keyring: &cx.deps().keyring, ids: &*cx.deps().ids, priorities, now }
+}
+
+fn priorities(cx: &RequestContext) -> Result<BTreeMap<String, PriorityId>, Error> {
+    let all = cx.view()?.priorities();
+    Ok(all.into_iter().filter_map(|it| Some((it.name, it.head.id.parse().ok()?))).collect())
+}
+
+/// Refuses to remove the caller's own user, because the caller's token would stop working.
+fn refuse_self_removal(cx: &RequestContext, nameless: &[Unmanaged]) -> Result<(), Error> {
+    let oneself = cx.token.user.map(Deletion::User);
+    match nameless.iter().find(|it| Some(it.deletion) == oneself) {
+        Some(it) => Err(Error::invalid(format!(
+            "users: pruning would remove your own user `{}`, and your token with it: add that user to the file",
+            it.name
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Applies everything to a copy of the state. Returns that state, and the objects that would change.
+async fn try_changes(
+    cx: &RequestContext,
+    wanted: Vec<Desired>,
+    called: &[String],
+    now: Timestamp,
+) -> Result<(State, Vec<Desired>), Error> {
+    let by = cx.actor()?.user.map_or(Agent::Account, Agent::User);
+    let mut state = (*cx.state).clone();
+    let mut changed = Vec::new();
+    let mut errors = Vec::new();
+    for (part, names) in wanted.chunks(STEP).zip(called.chunks(STEP)) {
+        let tried = dry_run_configuration(&state, by, part, now);
+        state = tried.state;
+        for ((it, name), verdict) in part.iter().zip(names).zip(tried.results) {
+            match verdict {
+                Ok(CommandOutput::Unchanged) => {}
+                Ok(_) => changed.push(it.clone()),
+                Err(rejection) => errors.extend(lines(rejection).map(|error| format!("{name}: {error}"))),
+            }
+        }
+        // Let other requests proceed.
+        tokio::task::yield_now().await;
+    }
+    if errors.is_empty() { Ok((state, changed)) } else { Err(invalid_configuration(errors)) }
+}
+
+fn lines(rejection: Rejection) -> impl Iterator<Item = String> {
+    let errors = match rejection {
+        Rejection::Invalid { errors } | Rejection::InUse { errors } => errors,
+        other => vec![other.to_string()],
+    };
+    errors
+        .into_iter()
+        .map(|error| FIELD_NAMES.iter().fold(error, |error, (rest, file)| error.replace(rest, file)))
+}
+
+fn invalid_configuration(mut errors: Vec<String>) -> Error {
+    let more = errors.len().saturating_sub(ERRORS_MAX);
+    errors.truncate(ERRORS_MAX);
+    if more > 0 {
+        errors.push(format!("and {more} more"));
+    }
+    Error::invalid_all(errors)
+}
+
+/// Submits one command if it is small enough, else several. After an interruption the request can be repeated: what was
+/// done already changes nothing.
+async fn submit_commands(cx: &mut RequestContext, wanted: Vec<Desired>, after: &State) -> Result<(), Error> {
+    let team = |team: &Arc<Team>| Ok((fold_name(&team.name), bytes(&**team)?));
+    let parts = split_commands(wanted, &after.teams.values().map(team).collect::<Result<_, Error>>()?)?;
+    let all = parts.len();
+    for (done, part) in parts.into_iter().enumerate() {
+        cx.submit_part(Operation::Configure(part)).await.map_err(|error| {
+            if done == 0 {
+                return error;
+            }
+            error.with_line(format!(
+                "{done} of {all} parts were applied before the error: apply it again to continue"
+            ))
+        })?;
+    }
+    Ok(())
+}
+
+fn bytes(it: &impl Serialize) -> Result<usize, Error> {
+    serde_json::to_vec(it).map(|json| json.len()).map_err(|error| Error::internal(error.to_string()))
+}
+
+/// Splits the objects into commands. A change of a team's object also changes the team, whose size is in `teams`.
+fn split_commands(wanted: Vec<Desired>, teams: &BTreeMap<String, usize>) -> Result<Vec<Vec<Desired>>, Error> {
+    let mut parts: Vec<Vec<Desired>> = Vec::new();
+    let mut room = 0;
+    // Each team counts once in a part.
+    let mut counted: BTreeSet<String> = BTreeSet::new();
+    for it in wanted {
+        let bytes = bytes(&it)?;
+        if bytes > OBJECT_BYTES_MAX {
+            return Err(Error::too_large(format!(
+                "one object has {bytes} bytes, and at most {OBJECT_BYTES_MAX} are allowed: split its event rules"
+            )));
+        }
+        let named = match &it {
+            Desired::Schedule(it) => it.teams.as_deref(),
+            Desired::Policy(it) => it.teams.as_deref(),
+            Desired::User(_)
+            | Desired::Team(_)
+            | Desired::Service(_)
+            | Desired::Heartbeat(_)
+            | Desired::Rules(_)
+            | Desired::Window(_)
+            | Desired::Object(_)
+            | Desired::Gone(_) => None,
+        };
+        let named: BTreeSet<String> = named.unwrap_or_default().iter().map(|name| fold_name(name)).collect();
+        let size = |names: &mut dyn Iterator<Item = &String>| -> usize {
+            names.filter_map(|name| teams.get(name)).sum::<usize>() + bytes
+        };
+        let more = size(&mut named.difference(&counted));
+        match parts.last_mut().filter(|_| more <= room) {
+            Some(last) => {
+                last.push(it);
+                room -= more;
+                counted.extend(named);
+            }
+            None => {
+                parts.push(vec![it]);
+                room = COMMAND_BYTES.saturating_sub(size(&mut named.iter()));
+                counted = named;
+            }
+        }
+    }
+    Ok(parts)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+    use super::*;
+
+    #[test]
+    fn a_team_counts_once_in_each_command_that_changes_it() {
+        let policy = |team: &str| {
+            let policy = serde_json::json!({"name": "p", "levels": [], "teams": [team], "change": {}});
+            Desired::Policy(Box::new(serde_json::from_value(policy).unwrap()))
+        };
+        let teams = BTreeMap::from([("web".to_owned(), 100_000), ("db".to_owned(), 100_000)]);
+        let sizes = |names: &[&str]| {
+            let parts = split_commands(names.iter().map(|name| policy(name)).collect(), &teams).unwrap();
+            parts.iter().map(Vec::len).collect::<Vec<_>>()
+        };
+        assert_eq!(sizes(&["web"; 20]), [20]);
+        assert_eq!(sizes(&["web", "Web", "db", "db", "web"]), [2, 2, 1]);
+    }
+
+    #[test]
+    fn what_is_written_is_cut_into_commands_of_a_bounded_size_in_order() {
+        let rules = |n: usize| Desired::Rules(vec![rule(n)]);
+        fn rule(n: usize) -> pd_domain::desired::DesiredRule {
+            let rule = serde_json::json!({"rule": {"name": "x".repeat(n)}, "route": null});
+            serde_json::from_value(rule).unwrap()
+        }
+        let sizes = |wanted: Vec<Desired>| {
+            split_commands(wanted, &BTreeMap::new()).unwrap().iter().map(Vec::len).collect::<Vec<_>>()
+        };
+        assert_eq!(sizes(vec![]), Vec::<usize>::new());
+        assert_eq!(sizes(vec![rules(10), rules(10)]), [2]);
+        assert_eq!(sizes(vec![rules(100_000), rules(50_000), rules(50_000), rules(10)]), [2, 2]);
+        assert_eq!(sizes(vec![rules(200_000), rules(10)]), [1, 1]);
+        assert!(split_commands(vec![rules(OBJECT_BYTES_MAX)], &BTreeMap::new()).is_err());
+        let all: Vec<Desired> = (0..50).map(|n| rules(20_000 + n)).collect();
+        assert_eq!(split_commands(all.clone(), &BTreeMap::new()).unwrap().concat(), all);
+    }
+}

@@ -1,0 +1,165 @@
+//! `/tokens`: an addition of `pd`.
+
+use axum::extract::Path;
+use pd_base::ids::Ids;
+use pd_base::time::Timestamp;
+use pd_domain::access::Access::{self, Administer, Observe};
+use pd_domain::command::{NewToken, Operation};
+use pd_domain::format::MOVING_IN;
+use pd_domain::id::TokenId;
+use pd_domain::token::{Scope, Token};
+use pd_domain::user::Role;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::reference::Reference;
+use pd_wire::rest::token as wire;
+use pd_wire::rest::token::TokenCreate;
+
+use crate::on_call::users::role_of;
+use crate::rest::auth::sha256_hex;
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::{id_in_path, id_of};
+use crate::rest::listing::Order;
+use crate::rest::reply;
+use crate::rest::resource::{Resource, get, list};
+use crate::routes::{Routes, SelfService};
+use crate::view::{View, role};
+
+pub(crate) fn routes() -> Routes {
+    let own = SelfService::CheckedByHandler("that act as oneself");
+    Routes::default()
+        .get("/tokens", Observe, list::<Token>)
+        .post("/tokens", Administer, create)
+        .or_self(own)
+        .get("/tokens/{id}", Observe, get::<Token>)
+        .delete("/tokens/{id}", Administer, delete)
+        .or_self(own)
+}
+
+impl Resource for Token {
+    type Shown = wire::Token;
+    const ORDER: Order = Order::Age;
+    const DELETE: fn(TokenId) -> Operation = |id| Operation::RevokeToken { id };
+
+    /// Without the secret, which only the answer to the creation has.
+    fn show(&self, view: &View<'_>) -> Result<wire::Token, Error> {
+        Ok(wire::Token {
+            head: Reference { html_url: None, ..view.head(self) },
+            label: self.label.to_string(),
+            user: self.user.map(|user| view.reference(user)),
+            scope: match self.scope {
+                Scope::Full => wire::Scope::Full,
+                Scope::Read => wire::Scope::Read,
+                Scope::Agent => wire::Scope::Agent,
+            },
+            role: self.role.map(role),
+            created_at: self.created_at.to_iso(),
+            expires_at: self.expires_at.map(|at| at.to_iso()),
+            token: None,
+        })
+    }
+}
+
+/// Only this answer shows the token.
+async fn create(mut cx: RequestContext, Body(One(new)): Body<One<TokenCreate>>) -> Reply {
+    let token = random_token(&*cx.deps().ids);
+    let asked_user = new.user.map(|user| id_of("token.user", &user)).transpose()?;
+    // Users who may create tokens only for themselves need not name themselves.
+    let user = asked_user.or(cx.token.user.filter(|_| !cx.may_act_for_others()));
+    cx.require_permission_for(user)?;
+    let expires_at = new.expires_at.as_deref().map(|text| expiry(&cx, text)).transpose()?;
+    let (role, expires_at) = limit_to_creator(&cx, new.role.map(role_of), expires_at)?;
+    let ask = Operation::IssueToken(Box::new(NewToken {
+        sha256: sha256_hex(&token).into(),
+        user,
+        scope: match new.scope {
+            None | Some(wire::Scope::Full) => Scope::Full,
+            Some(wire::Scope::Read) => Scope::Read,
+            Some(wire::Scope::Agent) => cx.require_format(MOVING_IN).map(|()| Scope::Agent)?,
+        },
+        role: Some(role.unwrap_or(Role::Owner)),
+        label: new.label.unwrap_or_else(|| "API token".to_owned()).into(),
+        expires_at,
+    }));
+    let id = cx.submit_new(ask, None, "token").await?;
+    let kept = cx.object::<Token>(id.as_str())?;
+    // A request repeated with its idempotency key gets the existing token, whose text is not stored.
+    let shown = (*kept.sha256 == *sha256_hex(&token)).then_some(token);
+    reply::created(wire::Token { token: shown, ..kept.show(&cx.view()?)? })
+}
+
+async fn delete(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let key: TokenId = id_in_path("token", &id)?;
+    cx.require_permission_for(cx.state.tokens.get(&key).and_then(|token| token.user))?;
+    cx.submit(Token::DELETE(key), Some(&id)).await?;
+    reply::no_content()
+}
+
+/// The role and the expiry of a new token. One that users create for themselves has no more access and works no longer
+/// than the token that creates it. Otherwise revoking a lost token would not be enough.
+fn limit_to_creator(
+    cx: &RequestContext,
+    role: Option<Role>,
+    end: Option<Timestamp>,
+) -> Result<(Option<Role>, Option<Timestamp>), Error> {
+    if cx.may_act_for_others() {
+        return Ok((role, end));
+    }
+    let (own_role, own_end) = (cx.token.role, cx.token.expires_at);
+    if let (Some(role), Some(own)) = (role, own_role)
+        && Access::of_role(role) > Access::of_role(own)
+    {
+        let error = "token.role: it exceeds the access of the token that creates it: leave it out";
+        return Err(Error::invalid(error));
+    }
+    if let (Some(end), Some(own)) = (end, own_end)
+        && end > own
+    {
+        let error = format!(
+            "token.expires_at: the token that creates it expires at {own}: give an earlier time, or ask an owner or admin"
+        );
+        return Err(Error::invalid(error));
+    }
+    Ok((role.or(own_role), end.or(own_end)))
+}
+
+fn expiry(cx: &RequestContext, text: &str) -> Result<Timestamp, Error> {
+    let at = Timestamp::parse(text).ok_or_else(|| {
+        Error::invalid(format!("token.expires_at: `{text}` is not a time; expected ISO 8601"))
+    })?;
+    if at <= cx.deps().clock.now() {
+        return Err(Error::invalid(format!("token.expires_at: {at} is in the past")));
+    }
+    Ok(at)
+}
+
+/// 20 characters of base62, each equally likely: some clients recognise a token by this length.
+pub fn random_token(ids: &dyn Ids) -> String {
+    const ALPHABET: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    let mut token = String::with_capacity(20);
+    while token.len() < 20 {
+        let mut bytes = [0; 32];
+        ids.fill(&mut bytes);
+        // 248 is the largest multiple of 62 in a byte; larger bytes would favour the first characters.
+        let fair = bytes.into_iter().filter(|byte| *byte < 248);
+        let digits = fair.map(|byte| char::from(ALPHABET[usize::from(byte % 62)]));
+        token.extend(digits.take(20 - token.len()));
+    }
+    token
+}
+
+#[cfg(test)]
+mod tests {
+    use pd_base::ids::SystemIds;
+
+    use super::*;
+
+    #[test]
+    fn tokens_have_the_shape_that_clients_expect() {
+        let (one, other) = (random_token(&SystemIds), random_token(&SystemIds));
+        assert_eq!(one.len(), 20);
+        assert!(one.bytes().all(|byte| byte.is_ascii_alphanumeric()), "{one}");
+        assert_ne!(one, other);
+    }
+}

@@ -1,0 +1,50 @@
+//! `GET /incidents/{id}/explanation`: why each person was paged about an incident, or was not.
+
+use std::sync::Arc;
+
+use axum::extract::Path;
+use pd_domain::access::Access::Observe;
+use pd_domain::analysis::explanation::explain as people;
+use pd_wire::rest::analysis as wire;
+
+use super::explanation_text;
+use crate::rest::context::RequestContext;
+use crate::rest::error::Reply;
+use crate::rest::reply;
+use crate::routes::Routes;
+
+/// Limits of the answer: users, and reasons for each.
+const PEOPLE_MAX: usize = 1_000;
+const REASONS_MAX: usize = 200;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/incidents/{id}/explanation", Observe, explain)
+}
+
+async fn explain(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let found = cx.find(&id).await?;
+    let incident = found.incident();
+    let view = cx.view_of(found.closed())?;
+    let notify = Arc::clone(&cx.deps().notify.borrow());
+    let people = people(&cx.state, &notify, incident, cx.deps().clock.now());
+    let person = |person: &pd_domain::analysis::explanation::UserExplanation| wire::Person {
+        user: view.reference(person.user),
+        paged: person.is_paged(),
+        told: person.is_notified(),
+        reasons: person
+            .reasons
+            .iter()
+            .take(REASONS_MAX)
+            .map(|reason| {
+                let (kind, summary) = explanation_text::reason_text(&view, incident, &reason.reason);
+                wire::Reason { at: reason.at.map(|at| at.to_iso()), kind: kind.to_owned(), summary }
+            })
+            .collect(),
+    };
+    reply::one(wire::Explanation {
+        incident: view.incident_reference(incident),
+        summary: explanation_text::status_text(&view, incident),
+        people: people.iter().take(PEOPLE_MAX).map(person).collect(),
+        more: people.len().saturating_sub(PEOPLE_MAX),
+    })
+}

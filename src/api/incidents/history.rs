@@ -1,0 +1,70 @@
+//! Reads all incidents of a time, from the state and the archive, a few at once.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
+use pd_domain::id::ServiceId;
+use pd_domain::schedule::Span;
+use pd_store::archive::{Filter, Sort};
+
+use super::LoadedIncident;
+use crate::on_call::schedules::check_length;
+use crate::rest::context::RequestContext;
+use crate::rest::error::Error;
+
+const DEFAULT_RANGE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+const INCIDENTS_MAX: usize = 100_000;
+const READS: usize = 8;
+
+/// From `since` and `until`. It never reaches into the future.
+pub(crate) fn range(cx: &RequestContext) -> Result<Span, Error> {
+    let now = cx.deps().clock.now();
+    let end = cx.query.time("until")?.map_or(now, |until| until.min(now));
+    let range = Span { start: cx.query.time("since")?.unwrap_or(end.minus(DEFAULT_RANGE)), end };
+    if range.is_empty() {
+        return Err(Error::invalid("since: it must be in the past, and before `until`"));
+    }
+    check_length(range)?;
+    Ok(range)
+}
+
+pub(crate) fn services(cx: &RequestContext) -> Result<Vec<ServiceId>, Error> {
+    cx.query.parse_all("service_ids", "the id of a service")
+}
+
+/// Those of the query's services that were opened in the range, oldest first.
+pub(crate) async fn incidents(
+    cx: &RequestContext,
+    range: Span,
+) -> Result<BoxStream<'_, Result<LoadedIncident, Error>>, Error> {
+    let filter = Filter {
+        services: services(cx)?,
+        since: Some(range.start),
+        until: Some(range.end),
+        ..Filter::default()
+    };
+    let archived = cx.deps().archive.rows(&filter, Sort::default(), INCIDENTS_MAX + 1).await?;
+    let live = cx.state.incidents.values().filter(|it| {
+        range.contains(it.created_at) && (filter.services.is_empty() || filter.services.contains(&it.service))
+    });
+    let numbers: BTreeSet<_> = archived.iter().map(|it| it.number).chain(live.map(|it| it.number)).collect();
+    if numbers.len() > INCIDENTS_MAX {
+        return Err(Error::invalid(format!(
+            "more than {INCIDENTS_MAX} incidents: choose a shorter time, or fewer services"
+        )));
+    }
+    let read = stream::iter(numbers).map(move |number| async move {
+        // Those in the state are there at once, and other requests must not wait for all of them.
+        tokio::task::coop::consume_budget().await;
+        cx.find_number(number).await
+    });
+    Ok(read.buffered(READS).try_filter_map(|found| std::future::ready(Ok(found))).boxed())
+}
+
+pub(crate) fn service_name(cx: &RequestContext, found: &LoadedIncident) -> Arc<str> {
+    let id = found.incident().service;
+    let name = cx.state.services.get(&id).map(|it| &it.name).or(found.closed().map(|it| &it.service_name));
+    name.cloned().unwrap_or_else(|| id.to_string().into())
+}

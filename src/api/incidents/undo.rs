@@ -1,0 +1,96 @@
+//! `/undo`: shows and undoes the caller's last action on incidents or overrides. An addition of `pd`.
+
+use pd_base::zone::Zone;
+use pd_domain::access::Access::{Observe, Respond};
+use pd_domain::action::{NotUndoneReason, UNDO_WITHIN};
+use pd_domain::command::{CommandOutput, Operation};
+use pd_domain::id::{IncidentNumber, ScheduleId};
+use pd_domain::incident::Agent;
+use pd_domain::schedule::{Override, Span};
+use pd_wire::rest::reference::Reference;
+use pd_wire::rest::undo::{LastAction, NotUndone, ScheduleOverride, Undo};
+
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
+use crate::routes::Routes;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/undo", Observe, last).post("/undo", Respond, undo)
+}
+
+/// What would be undone.
+async fn last(cx: RequestContext) -> Reply {
+    let user =
+        cx.actor()?.user.ok_or_else(|| Error::invalid("only a user has actions that can be undone"))?;
+    let action = cx.state.last_actions.get(&user);
+    let action = action.ok_or_else(|| Error::not_found("there is nothing to undo"))?;
+    let until = action.what.is_undoable().then(|| action.at.plus(UNDO_WITHIN));
+    let until = until.filter(|until| *until >= cx.deps().clock.now());
+    let incidents = action.before.iter().map(|before| reference(&cx, before.number));
+    reply::one(LastAction {
+        action: action.what.as_str().to_owned(),
+        at: action.at.to_iso(),
+        undoable_until: until.map(|until| until.to_iso()),
+        incidents: incidents.collect::<Result<_, _>>()?,
+        cover: action.cover.as_ref().map(|it| override_change(&cx, it.schedule, &it.entry)).transpose()?,
+    })
+}
+
+async fn undo(mut cx: RequestContext) -> Reply {
+    let CommandOutput::Undone(undone) = cx.submit(Operation::Undo, None).await? else {
+        return Err(Error::internal("undoing returned an unexpected result"));
+    };
+    let incidents = undone.restored.iter().map(|number| reference(&cx, *number));
+    let incidents = incidents.collect::<Result<_, _>>()?;
+    let left = undone.left.iter().map(|left| {
+        Ok::<_, Error>(NotUndone {
+            incident: reference(&cx, left.number)?,
+            reason: reason_text(&cx, left.why)?,
+        })
+    });
+    reply::one(Undo {
+        action: undone.what.as_str().to_owned(),
+        at: undone.at.to_iso(),
+        left: left.collect::<Result<_, _>>()?,
+        cover: undone.cover.as_ref().map(|(id, entry)| override_change(&cx, *id, entry)).transpose()?,
+        incidents,
+    })
+}
+
+/// Times are in the schedule's zone, as in lists of overrides.
+fn override_change(cx: &RequestContext, id: ScheduleId, entry: &Override) -> Result<ScheduleOverride, Error> {
+    let view = cx.view()?;
+    let zone = cx.state.schedules.get(&id).map_or_else(Zone::utc, |it| Zone::named_or_utc(&it.time_zone));
+    let span = Span { start: entry.start, end: entry.end };
+    Ok(ScheduleOverride { entry: view.override_entry(entry, span, &zone), schedule: view.reference(id) })
+}
+
+fn reference(cx: &RequestContext, number: IncidentNumber) -> Result<Reference, Error> {
+    let view = cx.view()?;
+    Ok(match cx.state.incidents.get(&number) {
+        Some(incident) => view.incident_reference(incident),
+        None => {
+            let summary = format!("[#{number}]");
+            view.nested_reference("incident", "incidents", view.incident_id(number), Some(&summary))
+        }
+    })
+}
+
+fn reason_text(cx: &RequestContext, why: NotUndoneReason) -> Result<String, Error> {
+    let view = cx.view()?;
+    Ok(match why {
+        NotUndoneReason::ActedSince(Agent::User(user)) => {
+            format!("{} has acted on it since", view.name(user))
+        }
+        NotUndoneReason::ActedSince(_) => "it has changed since".to_owned(),
+        NotUndoneReason::Gone => "it is archived".to_owned(),
+        NotUndoneReason::TargetClosed(into) => {
+            format!("incident #{into}, into which it was merged, is not open any more")
+        }
+        NotUndoneReason::KeyTaken(other) => format!("incident #{other} has its dedup key now"),
+        NotUndoneReason::Removed => {
+            "one of its earlier users, or its earlier escalation policy, was removed".to_owned()
+        }
+    })
+}

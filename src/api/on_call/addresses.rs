@@ -1,0 +1,159 @@
+//! Findings of `GET /check` about addresses that do not work: older releases accepted some that cannot, and providers refuse
+//! others.
+
+use std::collections::BTreeSet;
+
+use pd_base::zone::Zone;
+use pd_channels::check_address;
+use pd_domain::team_channel::TeamChannel;
+use pd_domain::user::{Channel, ContactMethod, User};
+use pd_wire::rest::analysis::Finding;
+use pd_wire::rest::reference::Reference;
+
+use super::check::{PROBLEM, WARNING};
+use crate::view::View;
+
+/// Maximum number of contact methods that one finding names.
+const REASONS_MAX: usize = 5;
+
+/// Findings for contact methods and time zones that must be corrected. They leave out the addresses, because not every
+/// user who may run the check may see them. Contact methods outside `channels` are skipped: nothing is sent by them
+/// yet.
+pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Finding> {
+    let users = view.state.users.values();
+    let of = |user| {
+        let found = methods(view, user, channels).into_iter().chain(all_failed(view, user, channels));
+        found.chain(unverified(view, user, channels)).chain(time_zone(view, user)).collect::<Vec<_>>()
+    };
+    let teams = view.state.team_channels.values().filter_map(|team| team_channel(view, team, channels));
+    let forwards = view.state.forwards.values().filter_map(|it| {
+        let why = crate::services::forwards::problem(view, it)?;
+        Some(finding(
+            view.reference(it.service),
+            "forward_fails",
+            WARNING,
+            format!("forward {}: {why}", it.name),
+        ))
+    });
+    users.flat_map(|user| of(user)).chain(unanswered_tests(view)).chain(teams).chain(forwards).collect()
+}
+
+/// Users who have not answered the test page before their shift: a problem once it has begun.
+fn unanswered_tests<'a>(view: &'a View<'_>) -> impl Iterator<Item = Finding> + 'a {
+    let watches = view.state.shift_watches.iter();
+    let tests = watches.flat_map(|(schedule, watch)| watch.unanswered.iter().map(|test| (*schedule, test)));
+    tests.filter_map(|(schedule, test)| {
+        let user = view.state.users.get(&test.user)?;
+        let summary = format!(
+            "user {}: has not answered the test page for the shift from {} in schedule {}; `pd user test '{0}'` sends another",
+            user.name,
+            Zone::named_or_utc(&user.time_zone).format_with_zone(test.shift.start),
+            view.name(schedule)
+        );
+        let severity = if test.shift.start <= view.now { PROBLEM } else { WARNING };
+        Some(finding(view.reference(user.id), "test_page_unanswered", severity, summary))
+    })
+}
+
+/// Only a warning: nobody relies on a post to be woken.
+fn team_channel(view: &View<'_>, team: &TeamChannel, channels: &BTreeSet<Channel>) -> Option<Finding> {
+    let why = if channels.contains(&team.channel) {
+        let failure = team.health.failure.as_ref().filter(|_| !team.health.is_unconfirmed)?;
+        format!("the last post failed: {failure}; correct it, then run `pd channel test '{}'`", team.name)
+    } else {
+        format!("no provider is configured for {}", team.channel.name())
+    };
+    let subject = view.team_channel_reference(team.id);
+    Some(finding(subject, "team_channel_fails", WARNING, format!("team channel {}: {why}", team.name)))
+}
+
+/// A user whom the last message reached by none of the contact methods.
+fn all_failed(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Option<Finding> {
+    let usable = || user.contact_methods.iter().filter(|method| channels.contains(&method.channel));
+    let reasons = usable().map(|method| {
+        let health = &method.health;
+        let reason = health.failure.as_ref().filter(|_| !health.is_unconfirmed)?;
+        Some(format!("{} ({}): {reason}", method.label, method.channel.log_name()))
+    });
+    let reasons: Vec<String> = reasons.collect::<Option<_>>()?;
+    let first = reasons.iter().take(REASONS_MAX).cloned().collect::<Vec<_>>().join("; ");
+    if first.is_empty() {
+        return None;
+    }
+    let summary = format!(
+        "user {}: the last message failed by every contact method: {first}; correct them, then run `pd user test '{0}'`",
+        user.name
+    );
+    let is_needed = view.state.policies.referrers(user.id).next().is_some()
+        || view.state.schedules.referrers(user.id).next().is_some();
+    let severity = if is_needed { PROBLEM } else { WARNING };
+    Some(finding(view.reference(user.id), "contact_methods_fail", severity, summary))
+}
+
+/// New addresses whose owner has not confirmed the code that was sent there.
+fn unverified(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Option<Finding> {
+    let methods = user.contact_methods.iter().filter(|method| {
+        let is_canary = || {
+            let address = view.keyring.open(&user.key, &method.address);
+            address.is_ok_and(|address| method.channel.spec().canary == Some(&*address))
+        };
+        method.health.unverified && channels.contains(&method.channel) && !is_canary()
+    });
+    let named = |method: &ContactMethod| format!("{} ({})", method.label, method.channel.log_name());
+    let names: Vec<String> = methods.take(REASONS_MAX).map(named).collect();
+    let summary = format!(
+        "user {}: nobody has confirmed that messages arrive by {}; `pd user test '{0}'` sends a code for `pd user verify`",
+        user.name,
+        names.join(", ")
+    );
+    (!names.is_empty())
+        .then(|| finding(view.reference(user.id), "contact_method_unverified", WARNING, summary))
+}
+
+fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Vec<Finding> {
+    let found = user.contact_methods.iter().filter_map(|method| {
+        let why = wrong(view, user, method)?;
+        let summary = format!(
+            "user {}: nothing can be sent to the contact method {} ({}): {why}",
+            user.name,
+            method.label,
+            method.channel.log_name()
+        );
+        let severity = if channels.contains(&method.channel) { PROBLEM } else { WARNING };
+        Some(finding(view.reference(user.id), "address_unusable", severity, summary))
+    });
+    found.collect()
+}
+
+/// Why nothing can be sent there, and what to do.
+fn wrong(view: &View<'_>, user: &User, method: &ContactMethod) -> Option<String> {
+    let address = view.keyring.open(&user.key, &method.address).ok()?;
+    let refused = check_address(method.channel, &address, method.country_code).err()?;
+    Some(format!("{}; {}", refused.why, refused.cure))
+}
+
+fn time_zone(view: &View<'_>, user: &User) -> Option<Finding> {
+    if Zone::named(&user.time_zone).is_some() {
+        return None;
+    }
+    let summary = format!(
+        "user {}: unknown time zone {}, so times are shown in UTC; give one such as Europe/Berlin",
+        user.name, user.time_zone
+    );
+    Some(finding(view.reference(user.id), "time_zone_unknown", WARNING, summary))
+}
+
+fn finding(subject: Reference, kind: &str, severity: &str, summary: String) -> Finding {
+    Finding {
+        severity: severity.to_owned(),
+        kind: kind.to_owned(),
+        summary,
+        subject: Some(subject),
+        level: None,
+        urgencies: ["high", "low"].map(str::to_owned).to_vec(),
+        always: true,
+        spans: Vec::new(),
+        more_spans: 0,
+        time_zone: "UTC".to_owned(),
+    }
+}

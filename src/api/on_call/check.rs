@@ -1,0 +1,142 @@
+//! `GET /check`: checks for some weeks ahead that escalation policies always reach someone.
+
+use std::time::Duration;
+
+use pd_base::zone::Zone;
+use pd_domain::access::Access::Observe;
+use pd_domain::analysis::check::{Finding, FindingKind, Rendered, check as prove, schedules_in_use};
+use pd_domain::schedule::Span;
+use pd_wire::rest::analysis as wire;
+use pd_wire::rest::reference::Reference;
+
+use super::schedules::check_cost;
+use super::{addresses, analysis_text};
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
+use crate::routes::Routes;
+use crate::view::View;
+
+const WEEKS_DEFAULT: u64 = 4;
+const WEEKS_MAX: u64 = 26;
+/// How long one check may take.
+const TIME_MAX: Duration = Duration::from_secs(20);
+/// Limits of the answer: findings, and spans of each finding.
+const FINDINGS_MAX: usize = 2_000;
+const SPANS_MAX: usize = 100;
+
+/// Severities of findings.
+pub(crate) const PROBLEM: &str = "problem";
+pub(crate) const WARNING: &str = "warning";
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/check", Observe, check)
+}
+
+async fn check(cx: RequestContext) -> Reply {
+    let range = range(&cx)?;
+    let state = &cx.state;
+    let clock = &cx.deps().clock;
+    let began = clock.monotonic();
+    let mut rendered = Rendered::new(range);
+    for id in schedules_in_use(state) {
+        check_cost(state.schedules.get(&id).map_or(0, |schedule| schedule.cost(range)))?;
+        if clock.monotonic().saturating_sub(began) > TIME_MAX {
+            return Err(Error::invalid("weeks: the check takes too long: request fewer weeks"));
+        }
+        rendered.render(state, id);
+        // Let other requests proceed.
+        tokio::task::yield_now().await;
+    }
+    let found = prove(state, &rendered, &cx.deps().settings.channels);
+    let view = cx.view()?;
+    let unusable = addresses::unusable(&view, &cx.deps().settings.channels);
+    let count = found.len() + unusable.len();
+    let problems = found.iter().filter(|finding| finding.is_problem()).count()
+        + unusable.iter().filter(|finding| finding.severity == PROBLEM).count();
+    let mut findings: Vec<_> =
+        found.iter().take(FINDINGS_MAX).map(|finding| to_wire(&view, finding)).collect();
+    findings.extend(unusable);
+    findings.sort_by_key(|finding| finding.severity != PROBLEM);
+    findings.truncate(FINDINGS_MAX);
+    reply::one(wire::Check {
+        ok: problems == 0,
+        since: range.start.to_iso(),
+        until: range.end.to_iso(),
+        problems,
+        warnings: count - problems,
+        policies: state.policies.len(),
+        services: state.services.len(),
+        schedules: state.schedules.len(),
+        users: state.users.len(),
+        more: count - findings.len(),
+        findings,
+    })
+}
+
+fn range(cx: &RequestContext) -> Result<Span, Error> {
+    let weeks = match cx.query.get("weeks") {
+        None => WEEKS_DEFAULT,
+        Some(text) => {
+            let weeks = text.parse().ok().filter(|weeks| (1..=WEEKS_MAX).contains(weeks));
+            let wrong = || Error::invalid(format!("weeks: `{text}` is not a number from 1 to {WEEKS_MAX}"));
+            weeks.ok_or_else(wrong)?
+        }
+    };
+    let start = cx.deps().clock.now();
+    Ok(Span { start, end: start.plus(Duration::from_secs(weeks * 7 * 24 * 60 * 60)) })
+}
+
+fn to_wire(view: &View<'_>, finding: &Finding) -> wire::Finding {
+    let zone = Zone::named_or_utc(&finding.time_zone);
+    let period = |span: &Span| wire::Period { start: zone.to_iso(span.start), end: zone.to_iso(span.end) };
+    let level = match &finding.kind {
+        FindingKind::LevelReachesNobody { level, .. } => Some(*level),
+        _ => None,
+    };
+    wire::Finding {
+        severity: if finding.is_problem() { PROBLEM } else { WARNING }.to_owned(),
+        kind: kind(&finding.kind).to_owned(),
+        summary: analysis_text::finding(view, finding),
+        subject: subject(view, &finding.kind),
+        level,
+        urgencies: finding.urgencies.iter().map(|urgency| urgency.as_str().to_owned()).collect(),
+        always: finding.spans.is_empty(),
+        spans: finding.spans.iter().take(SPANS_MAX).map(period).collect(),
+        more_spans: finding.spans.len().saturating_sub(SPANS_MAX),
+        time_zone: finding.time_zone.to_string(),
+    }
+}
+
+fn kind(what: &FindingKind) -> &'static str {
+    match what {
+        FindingKind::PolicyReachesNobody { .. } => "policy_reaches_nobody",
+        FindingKind::PolicyWithoutLevel { .. } => "policy_without_level",
+        FindingKind::ServiceReachesNobody { .. } => "service_reaches_nobody",
+        FindingKind::LevelReachesNobody { .. } => "level_reaches_nobody",
+        FindingKind::ServiceWithoutSource { .. } => "service_without_integration",
+        FindingKind::ScheduleGap { .. } => "schedule_gap",
+        FindingKind::LayerAbsent { .. } => "layer_absent",
+        FindingKind::UserUnreachable { .. } => "user_unreachable",
+        FindingKind::UserWithoutRule { .. } => "user_without_rule",
+        FindingKind::LastResortUnreachable { .. } => "last_resort_unreachable",
+    }
+}
+
+fn subject(view: &View<'_>, what: &FindingKind) -> Option<Reference> {
+    Some(match what {
+        FindingKind::PolicyReachesNobody { policy, .. }
+        | FindingKind::PolicyWithoutLevel { policy }
+        | FindingKind::LevelReachesNobody { policy, .. } => view.reference(*policy),
+        FindingKind::ServiceReachesNobody { service, .. } | FindingKind::ServiceWithoutSource { service } => {
+            view.reference(*service)
+        }
+        FindingKind::ScheduleGap { schedule, .. } | FindingKind::LayerAbsent { schedule, .. } => {
+            view.reference(*schedule)
+        }
+        FindingKind::UserUnreachable { user, .. } | FindingKind::UserWithoutRule { user, .. } => {
+            view.reference(*user)
+        }
+        FindingKind::LastResortUnreachable { user } => return user.map(|user| view.reference(user)),
+    })
+}

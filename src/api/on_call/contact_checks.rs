@@ -1,0 +1,136 @@
+//! Tests of contact methods, and codes that confirm new ones; additions of `pd`.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use axum::extract::Path;
+use pd_domain::access::Access::Administer;
+use pd_domain::command::Operation;
+use pd_domain::id::UserId;
+use pd_domain::user::User;
+use pd_wire::rest::contact_method::Verification;
+use pd_wire::rest::envelope::One;
+
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
+use crate::routes::{Routes, SelfService};
+
+pub(crate) fn routes() -> Routes {
+    let own = SelfService::OwnPath("one's own");
+    Routes::default()
+        .post("/users/{id}/test_messages", Administer, test)
+        .or_self(own)
+        .post("/users/{id}/verifications", Administer, verify)
+        .or_self(own)
+}
+
+/// Test messages to one user within ten minutes: they cost money, and a telephone that rings all the time is switched off.
+const TESTS_MAX: usize = 5;
+/// Codes that are tried for one user within an hour: nobody guesses one of six digits in so few attempts.
+const CODES_MAX: usize = 10;
+
+/// How often something may be done for one user.
+#[derive(Debug)]
+pub(crate) struct Limits {
+    tests: Limit,
+    codes: Limit,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            tests: Limit::new(TESTS_MAX, Duration::from_secs(10 * 60)),
+            codes: Limit::new(CODES_MAX, Duration::from_secs(60 * 60)),
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Limit {
+    count: usize,
+    window: Duration,
+    /// When it was done within the window. Held for one lookup, and never across an await.
+    done: Mutex<BTreeMap<UserId, Vec<Duration>>>,
+}
+
+impl Limit {
+    fn new(count: usize, window: Duration) -> Self {
+        Self { count, window, done: Mutex::default() }
+    }
+
+    /// Counts it, or says how long to wait.
+    fn take(&self, user: UserId, now: Duration) -> Result<(), Error> {
+        let mut done = self.done.lock().unwrap_or_else(PoisonError::into_inner);
+        done.retain(|_, times| {
+            times.retain(|at| now.saturating_sub(*at) < self.window);
+            !times.is_empty()
+        });
+        let times = done.entry(user).or_default();
+        match times.first() {
+            Some(first) if times.len() >= self.count => {
+                Err(Error::too_many(self.window.saturating_sub(now.saturating_sub(*first))))
+            }
+            Some(_) | None => {
+                times.push(now);
+                Ok(())
+            }
+        }
+    }
+}
+
+/// Sends a test message by each contact method. Answers with the contact methods as they were before, so that the caller
+/// recognises the results.
+async fn test(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let user = cx.object::<User>(&id)?;
+    cx.contact_limits().tests.take(user.id, cx.deps().clock.monotonic())?;
+    let view = cx.view()?;
+    let before = user.contact_methods.iter().map(|method| view.contact_method(&user, method)).collect();
+    cx.submit(Operation::TestContactMethods { user: user.id }, Some(&id)).await?;
+    reply::many(before)
+}
+
+/// Confirms the contact method that got this code.
+async fn verify(
+    mut cx: RequestContext,
+    Path(id): Path<String>,
+    Body(One(Verification { code })): Body<One<Verification>>,
+) -> Reply {
+    let user = cx.object::<User>(&id)?;
+    cx.contact_limits().codes.take(user.id, cx.deps().clock.monotonic())?;
+    let (keyring, now) = (&cx.deps().keyring, cx.deps().clock.now());
+    let mut unverified = user.contact_methods.iter().filter(|method| method.health.unverified);
+    let fits = unverified
+        .find(|method| keyring.accepts_contact_code(method.id, &method.address.fingerprint, &code, now));
+    let Some(method) = fits else {
+        return Err(Error::invalid(format!(
+            "code: it is wrong, not for {}, older than 12 hours, or was used already; a test sends another one",
+            user.name
+        )));
+    };
+    let address = method.address.fingerprint.clone();
+    cx.submit(Operation::VerifyContactMethod { user: user.id, id: method.id, address }, Some(&id)).await?;
+    let user = cx.object::<User>(&id)?;
+    let method = user.contact_method(method.id).ok_or_else(|| Error::not_found("it was removed"))?;
+    reply::one(cx.view()?.contact_method(&user, method))
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_is_of_one_user_and_ends() {
+        let limit = Limit::new(2, Duration::from_secs(60));
+        let [ann, bob] = ["PANN001", "PBOB001"].map(|id| id.parse::<UserId>().unwrap());
+        let take = |user, second| limit.take(user, Duration::from_secs(second)).is_ok();
+        let taken = [(ann, 0), (ann, 30), (ann, 59), (bob, 59), (ann, 60), (ann, 61), (ann, 90)];
+        assert_eq!(
+            taken.map(|(user, second)| take(user, second)),
+            [true, true, false, true, true, false, true]
+        );
+    }
+}

@@ -1,0 +1,17 @@
+//! Who is paged: users, teams, schedules and escalation policies, with checks and reports.
+
+pub(crate) mod addresses;
+pub(crate) mod analysis_text;
+pub(crate) mod check;
+pub(crate) mod contact_card;
+pub(crate) mod contact_checks;
+pub(crate) mod contact_methods;
+pub(crate) mod notification_rules;
+pub(crate) mod oncalls;
+pub(crate) mod overrides;
+pub(crate) mod policies;
+pub(crate) mod reports;
+pub(crate) mod schedules;
+pub(crate) mod team_channels;
+pub(crate) mod teams;
+pub(crate) mod users;

@@ -1,0 +1,85 @@
+//! `/oncalls`: who is on call, by policy, level and schedule.
+
+use std::cell::Cell;
+use std::collections::VecDeque;
+use std::sync::{Mutex, PoisonError};
+
+use pd_domain::access::Access::Observe;
+use pd_domain::incidents::oncall::{OnCallQuery, ShiftCache, iter_on_call};
+use pd_domain::schedule::Span;
+
+use super::schedules::{check_cost, check_length};
+use crate::rest::context::RequestContext;
+use crate::rest::error::Reply;
+use crate::rest::reply;
+use crate::routes::Routes;
+
+/// Many schedules are rendered here, but only the final one of each, so a higher cost is allowed.
+const COST_DIVISOR: u64 = 5;
+
+/// Limits of the cache: ranges, and shifts of each; 6 MB in all.
+const CACHED_RANGES_MAX: usize = 4;
+const CACHED_SHIFTS_MAX: usize = 50_000;
+
+/// The shifts rendered for the latest requests: without them each page would cost as much as the whole list.
+#[derive(Debug, Default)]
+pub(crate) struct OnCallCache(Mutex<VecDeque<CacheEntry>>);
+
+#[derive(Debug, Default)]
+struct CacheEntry {
+    rendered: ShiftCache,
+    /// Whether the cost of all schedules together is within the limit.
+    affordable: bool,
+}
+
+impl OnCallCache {
+    fn take(&self, range: Span) -> CacheEntry {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let place = all.iter().position(|kept| kept.rendered.may_serve(range));
+        place.and_then(|place| all.remove(place)).unwrap_or_default()
+    }
+
+    fn keep(&self, kept: CacheEntry) {
+        if (1..=CACHED_SHIFTS_MAX).contains(&kept.rendered.len()) {
+            let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            all.push_front(kept);
+            all.truncate(CACHED_RANGES_MAX);
+        }
+    }
+}
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/oncalls", Observe, list)
+}
+
+/// By policy, level and start. A user who is a direct target is always on call.
+async fn list(cx: RequestContext) -> Reply {
+    let now = cx.deps().clock.now();
+    let since = cx.query.time("since")?.unwrap_or(now);
+    let until = cx.query.time("until")?.unwrap_or(since.max(now));
+    let range = Span { start: since, end: until };
+    check_length(range)?;
+    let wanted = OnCallQuery {
+        users: cx.query.parse_all("user_ids", "the id of a user")?,
+        policies: cx.query.parse_all("escalation_policy_ids", "the id of an escalation policy")?,
+        schedules: cx.query.parse_all("schedule_ids", "the id of a schedule")?,
+        range,
+        first_only: cx.query.flag("earliest")?,
+    };
+    let mut kept = cx.oncall_cache().take(wanted.range);
+    if !(kept.affordable && kept.rendered.covers(&cx.state, wanted.range)) {
+        let asked = cx.state.schedules.values();
+        let asked = asked.filter(|it| wanted.schedules.is_empty() || wanted.schedules.contains(&it.id));
+        check_cost(asked.map(|schedule| schedule.cost(wanted.range) / COST_DIVISOR).sum())?;
+        kept.affordable = wanted.schedules.is_empty();
+    }
+    let zone = cx.query.zone()?;
+    // Convert only what is on the page, because that costs more than finding it.
+    let ask = cx.query.page()?;
+    let skip = Cell::new(ask.offset as usize);
+    let rest = iter_on_call(&cx.state, &wanted, &mut kept.rendered, &skip);
+    let (found, page) = ask.take_page_of_rest(rest, || ask.offset as usize - skip.get());
+    cx.oncall_cache().keep(kept);
+    let view = cx.view()?;
+    reply::paged(found.iter().map(|serving| view.oncall(serving, zone.as_ref())).collect(), page)
+}

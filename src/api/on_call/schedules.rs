@@ -1,0 +1,275 @@
+//! `/schedules`
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use axum::extract::Path;
+use pd_base::time::{Timestamp, parse_local};
+use pd_base::zone::Zone;
+use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::command::Operation;
+use pd_domain::format::MOVING_IN;
+use pd_domain::id::{ScheduleId, UserId};
+use pd_domain::incidents::decide::preview_schedule as try_out;
+use pd_domain::schedule::changes::{LayerFields, ScheduleChange};
+use pd_domain::schedule::{Restriction, Schedule, Span};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::schedule as wire;
+use pd_wire::rest::schedule::{LayerUpdate, ScheduleUpdate};
+
+use super::teams::TeamFilter;
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::{contains, id_of, ids_of, time_zone, timestamp};
+use crate::rest::listing::{Order, list_page};
+use crate::rest::query::Query;
+use crate::rest::reply;
+use crate::rest::resource::{Editable, Resource, create, delete, update};
+use crate::routes::Routes;
+use crate::view::{RenderOptions, View};
+
+/// Maximum length of a range that is rendered.
+const RANGE_MAX: Duration = Duration::from_secs(400 * 24 * 60 * 60);
+/// Maximum cost of rendering one answer, in the units of [`Schedule::cost`]; more takes seconds.
+pub(crate) const COST_MAX: u64 = 2_000_000;
+/// Length of a range of which only one end is given.
+const RANGE_DEFAULT: Duration = Duration::from_secs(14 * 24 * 60 * 60);
+/// How far ahead to search for a user's next shift.
+const NEXT_SHIFT_WITHIN: Duration = Duration::from_secs(180 * 24 * 60 * 60);
+
+pub(crate) fn routes() -> Routes {
+    Routes::default()
+        .get("/schedules", Observe, list)
+        .post("/schedules", Configure, create::<Schedule>)
+        .post("/schedules/preview", Observe, preview)
+        .get("/schedules/{id}", Observe, get)
+        .put("/schedules/{id}", Configure, update::<Schedule>)
+        .delete("/schedules/{id}", Configure, delete::<Schedule>)
+        .get("/schedules/{id}/users", Observe, users)
+}
+
+impl Resource for Schedule {
+    type Shown = wire::Schedule;
+    const DELETE: fn(ScheduleId) -> Operation = |id| Operation::DeleteSchedule { id };
+
+    /// Rendered from `since` to `until`.
+    fn show(&self, view: &View<'_>) -> Result<wire::Schedule, Error> {
+        Ok(view.schedule_rendered(self, &rendering(view.query, self)?))
+    }
+}
+
+impl Editable for Schedule {
+    type Body = ScheduleUpdate;
+
+    fn edit(cx: &RequestContext, old: Option<&Self>, body: ScheduleUpdate) -> Result<Operation, Error> {
+        let change = Box::new(change(old, body)?);
+        if change.layers.iter().flatten().any(|layer| layer.working_days == Some(true)) {
+            cx.require_format(MOVING_IN)?;
+        }
+        Ok(match old {
+            Some(old) => Operation::UpdateSchedule { id: old.id, change },
+            None => Operation::CreateSchedule(change),
+        })
+    }
+}
+
+fn rendering(query: &Query, schedule: &Schedule) -> Result<RenderOptions, Error> {
+    let range = range(query)?;
+    check_cost(range.map_or(0, |range| schedule.cost(range)))?;
+    Ok(RenderOptions {
+        range,
+        overflow: query.flag("overflow")? || range.is_some_and(is_instant),
+        zone: query.zone()?.unwrap_or_else(|| Zone::named_or_utc(&schedule.time_zone)),
+    })
+}
+
+/// `since` and `until`; `None` if neither is given.
+fn range(query: &Query) -> Result<Option<Span>, Error> {
+    let (start, end) = match (query.time("since")?, query.time("until")?) {
+        (None, None) => return Ok(None),
+        (Some(since), None) => (since, since.plus(RANGE_DEFAULT)),
+        (None, Some(until)) => (until.minus(RANGE_DEFAULT), until),
+        (Some(since), Some(until)) => (since, until),
+    };
+    check_range(Span { start, end }).map(Some)
+}
+
+/// Whether a range is a single instant in answers, which show whole seconds; then the whole shift is shown.
+pub(crate) fn is_instant(range: Span) -> bool {
+    range.start.whole_second() == range.end.whole_second()
+}
+
+/// Checks the length of a range. A single instant is valid.
+pub(crate) fn check_range(range: Span) -> Result<Span, Error> {
+    check_length(range)?;
+    let instant = range.start == range.end;
+    Ok(if instant { Span { end: range.start.plus(Duration::from_millis(1)), ..range } } else { range })
+}
+
+pub(crate) fn check_length(range: Span) -> Result<(), Error> {
+    if range.end < range.start {
+        return Err(Error::invalid("until: before since"));
+    }
+    if range.end.since(range.start) > RANGE_MAX {
+        let days = RANGE_MAX.as_secs() / 86_400;
+        return Err(Error::invalid(format!("until: more than {days} days after since")));
+    }
+    Ok(())
+}
+
+/// Refuses to render what would delay other requests.
+pub(crate) fn check_cost(cost: u64) -> Result<(), Error> {
+    if cost > COST_MAX {
+        return Err(Error::invalid("until: the range has too many shifts: request a shorter one"));
+    }
+    Ok(())
+}
+
+/// With `include[]`, rendered from `since` to `until`.
+async fn list(cx: RequestContext) -> Reply {
+    let query = cx.query.get("query").unwrap_or("");
+    let teams = TeamFilter::parse(&cx.query, &cx.state)?;
+    let wanted = |schedule: &Schedule| teams.matches(schedule.id) && contains(&schedule.name, query);
+    let order = Order::parse(&cx.query, Order::Name)?;
+    let (schedules, page) = list_page(&cx.state.schedules, order, cx.query.page()?, Some(&wanted));
+    let view = cx.view()?;
+    let layers = cx.query.includes("schedule_layers") || cx.query.includes("final_schedule");
+    if let Some(range) = range(&cx.query)?.filter(|_| layers) {
+        check_cost(schedules.iter().map(|schedule| schedule.cost(range)).sum())?;
+    }
+    let shown = schedules
+        .into_iter()
+        .map(|schedule| if layers { schedule.show(&view) } else { Ok(view.schedule(schedule)) });
+    reply::paged(shown.collect::<Result<_, Error>>()?, page)
+}
+
+/// Rendered from `since` to `until`, with the next shift of a user.
+async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let schedule = cx.object::<Schedule>(&id)?;
+    let how = rendering(&cx.query, &schedule)?;
+    let mut shown = cx.view()?.schedule_rendered(&schedule, &how);
+    let user = cx.query.parse_all::<UserId>("include_next_oncall_for_user", "the id of a user")?.pop();
+    shown.next_oncall_for_user =
+        user.map(|user| next_shift(&cx, &schedule, user, &how)).transpose()?.flatten();
+    reply::one(shown)
+}
+
+/// The user's current or next shift.
+fn next_shift(
+    cx: &RequestContext,
+    schedule: &Schedule,
+    user: UserId,
+    how: &RenderOptions,
+) -> Result<Option<wire::Entry>, Error> {
+    let now = cx.deps().clock.now();
+    let rota = cx.state.resolve_schedule(schedule);
+    let shifts = rota.shifts(Span { start: now, end: now.plus(NEXT_SHIFT_WITHIN) });
+    let first = shifts.iter().find(|shift| shift.on_call.user == user);
+    let whole = first.and_then(|shift| rota.shift(shift.span.start));
+    let view = cx.view()?;
+    Ok(whole.map(|shift| view.entry((shift.span.start, shift.span.end), user, &how.zone)))
+}
+
+/// Renders a schedule that is not stored. With the id of an existing one, it previews a change.
+async fn preview(cx: RequestContext, Body(One(new)): Body<One<ScheduleUpdate>>) -> Reply {
+    let known = new.id.as_deref().and_then(|id| cx.object::<Schedule>(id).ok());
+    let mut new = change(known.as_deref(), new)?;
+    if known.is_none() {
+        new.name.get_or_insert_with(|| "Preview".into());
+    }
+    let now = cx.deps().clock.now();
+    let made = try_out(&cx.state, known.map(|known| known.id), &new, now);
+    let schedule = made.map_err(|rejection| Error::rejected(rejection, None))?;
+    reply::one(schedule.show(&cx.view()?)?)
+}
+
+/// Who is on call between `since` and `until`, or now.
+async fn users(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let schedule = cx.object::<Schedule>(&id)?;
+    let rota = cx.state.resolve_schedule(&schedule);
+    let serving: BTreeSet<UserId> = match range(&cx.query)? {
+        Some(range) => rota.shifts(range).iter().map(|shift| shift.on_call.user).collect(),
+        None => rota.on_call(cx.deps().clock.now()).map(|on_call| on_call.user).into_iter().collect(),
+    };
+    let view = cx.view()?;
+    let known = serving.iter().filter_map(|id| cx.state.users.get(id));
+    reply::many(known.map(|user| view.user(user)).collect())
+}
+
+fn change(old: Option<&Schedule>, update: ScheduleUpdate) -> Result<ScheduleChange, Error> {
+    let own = update.time_zone.as_deref().or(old.map(|old| &*old.time_zone)).unwrap_or("UTC");
+    let zone = Zone::named_or_utc(&time_zone("schedule.time_zone", own)?);
+    let layers = update.schedule_layers.map(|layers| {
+        let layers = layers.into_iter().enumerate();
+        layers.map(|(n, it)| layer(&zone, &format!("schedule.schedule_layers[{n}]"), it)).collect()
+    });
+    Ok(ScheduleChange {
+        name: update.name.map(Into::into),
+        description: update.description.map(|text| text.map(Into::into)),
+        time_zone: update.time_zone.map(|_| zone.name().into()),
+        layers: layers.transpose()?,
+        teams: update.teams.map(|it| ids_of("schedule.teams", it.iter())).transpose()?,
+    })
+}
+
+fn layer(zone: &Zone, path: &str, layer: LayerUpdate) -> Result<LayerFields, Error> {
+    let users = layer.users.iter().enumerate();
+    let start = parse_time(zone, &format!("{path}.start"), &layer.start)?;
+    let first = layer.rotation_virtual_start.as_deref();
+    let first = first.map(|text| parse_time(zone, &format!("{path}.rotation_virtual_start"), text));
+    let restrictions = layer.restrictions.unwrap_or_default();
+    let restrictions = restrictions.iter().enumerate();
+    Ok(LayerFields {
+        // An id that is not one of the schedule's is ignored later.
+        id: layer.id.as_deref().and_then(|id| id.parse().ok()),
+        name: layer.name.map(Into::into),
+        start,
+        end: layer.end.as_deref().map(|text| parse_time(zone, &format!("{path}.end"), text)).transpose()?,
+        users: users
+            .map(|(n, member)| id_of(&format!("{path}.users[{n}].user"), &member.user))
+            .collect::<Result<_, _>>()?,
+        rotation_virtual_start: first.transpose()?.unwrap_or(start),
+        working_days: layer.working_days,
+        turn: Duration::from_secs(layer.rotation_turn_length_seconds),
+        restrictions: restrictions
+            .map(|(n, it)| restriction(&format!("{path}.restrictions[{n}]"), it))
+            .collect::<Result<_, _>>()?,
+    })
+}
+
+fn restriction(path: &str, restriction: &wire::Restriction) -> Result<Restriction, Error> {
+    let text = &restriction.start_time_of_day;
+    let wrong =
+        || Error::invalid(format!("{path}.start_time_of_day: `{text}` is not a time such as 09:00:00"));
+    let time: jiff::civil::Time = text.parse().map_err(|_| wrong())?;
+    let day_of_week = match (restriction.kind.as_str(), restriction.start_day_of_week) {
+        ("daily_restriction", _) => None,
+        ("weekly_restriction", Some(day)) => Some(day),
+        ("weekly_restriction", None) => {
+            return Err(Error::invalid(format!("{path}.start_day_of_week: missing, 1 is Monday")));
+        }
+        (other, _) => {
+            return Err(Error::invalid(format!(
+                "{path}.type: `{other}` is not one of daily_restriction, weekly_restriction"
+            )));
+        }
+    };
+    let part = |number: i8| u32::from(number.unsigned_abs());
+    Ok(Restriction {
+        day_of_week,
+        start_seconds: part(time.hour()) * 3600 + part(time.minute()) * 60 + part(time.second()),
+        duration_seconds: restriction.duration_seconds,
+    })
+}
+
+/// Parses a time, to the second. Without an offset it is local time in `zone`, and must exist there.
+pub(crate) fn parse_time(zone: &Zone, path: &str, text: &str) -> Result<Timestamp, Error> {
+    let at = match parse_local(text) {
+        Some(civil) => zone
+            .exact(civil)
+            .map_err(|skipped| Error::invalid(format!("{path}: {text} in {} {skipped}", zone.name())))?,
+        None => timestamp(path, text)?,
+    };
+    Ok(at.whole_second())
+}

@@ -1,0 +1,94 @@
+//! `/team_channels`
+
+use axum::extract::Path;
+use http::StatusCode;
+use pd_base::kind::Kind;
+use pd_channels::check_team_address;
+use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::command::Operation;
+use pd_domain::id::ObjectId;
+use pd_domain::privacy::placeholder_id;
+use pd_domain::subscriber::Subscriber as _;
+use pd_domain::team_channel::TeamChannel;
+use pd_domain::user::NOTICES_FORMAT;
+use pd_pipeline::keyring::endpoint::EndpointChange;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::reference::Reference;
+use pd_wire::rest::team_channel as wire;
+use pd_wire::rest::team_channel::TeamChannelUpdate;
+
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::contains;
+use crate::rest::listing::Filter;
+use crate::rest::reply;
+use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+use crate::routes::Routes;
+use crate::view::{View, health};
+
+pub(crate) fn routes() -> Routes {
+    Routes::default()
+        .get("/team_channels", Observe, list::<TeamChannel>)
+        .post("/team_channels", Configure, create::<TeamChannel>)
+        .get("/team_channels/{id}", Observe, get::<TeamChannel>)
+        .put("/team_channels/{id}", Configure, update::<TeamChannel>)
+        .delete("/team_channels/{id}", Configure, delete::<TeamChannel>)
+        .post("/team_channels/{id}/test_messages", Configure, test)
+}
+
+impl Resource for TeamChannel {
+    type Shown = wire::TeamChannel;
+    const DELETE: fn(ObjectId) -> Operation = |id| Operation::Delete { kind: Kind::TeamChannel, id };
+
+    fn show(&self, view: &View<'_>) -> Result<wire::TeamChannel, Error> {
+        let address = view.keyring.open(&self.endpoint.key, &self.endpoint.address);
+        let address = address.unwrap_or_else(|error| format!("({error})"));
+        Ok(wire::TeamChannel {
+            head: Reference { html_url: None, ..view.head(self) },
+            name: self.name.to_string(),
+            channel: self.channel.name().to_owned(),
+            address: view.viewer.subscriber_address(self.id, address),
+            escalation_policies: view
+                .state
+                .policies
+                .referrers(self.id)
+                .map(|it| view.reference(it.id))
+                .collect(),
+            health: health(&self.health, false),
+        })
+    }
+
+    fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
+        let query = cx.query.get("query").unwrap_or("");
+        Ok(Some(Box::new(move |it| contains(&it.name, query))))
+    }
+}
+
+impl Editable for TeamChannel {
+    type Body = TeamChannelUpdate;
+
+    fn edit(cx: &RequestContext, old: Option<&Self>, body: TeamChannelUpdate) -> Result<Operation, Error> {
+        cx.require_format(NOTICES_FORMAT)?;
+        let invalid = |field: &str, why: String| Error::invalid(format!("team_channel.{field}: {why}"));
+        let channel = body.channel.as_deref().or(old.map(|old| old.channel.name())).unwrap_or_default();
+        let channel = Self::channel_named(channel).map_err(|why| invalid("channel", why))?;
+        let address = match body.address.filter(|address| placeholder_id(address).is_none()) {
+            None if old.is_some() => None,
+            given => Some(check_team_address(channel, &given.unwrap_or_default())),
+        };
+        let address = address.transpose().map_err(|refused| invalid("address", refused.into()))?;
+        let change = EndpointChange { address, secret: body.secret, ..EndpointChange::default() };
+        let endpoint = cx.deps().keyring.endpoint(old.map(|old| &old.endpoint), change, &*cx.deps().ids);
+        let name = body.name.as_deref().or(old.map(|old| &*old.name)).unwrap_or_default();
+        let object = Self::requested(name, channel, endpoint.map_err(Error::invalid)?);
+        Ok(Operation::Save { id: old.map(|old| old.id), object })
+    }
+}
+
+/// Answers with the channel as it was before, so that the client can see when the result is there.
+async fn test(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let old = cx.object::<TeamChannel>(&id)?;
+    let endpoint = old.endpoint.clone().pinged();
+    cx.submit(Operation::Save { id: Some(old.id), object: old.with_endpoint(endpoint) }, Some(&id)).await?;
+    Ok(reply::json(StatusCode::ACCEPTED, &One(old.show(&cx.view()?)?)))
+}

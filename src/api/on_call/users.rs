@@ -1,0 +1,158 @@
+//! `/users`
+
+use std::sync::Arc;
+
+use axum::extract::Path;
+use axum::response::Response;
+use http::StatusCode;
+use pd_base::address;
+use pd_domain::access::Access::{Administer, Observe};
+use pd_domain::command::{NewUser, Operation, UserChange};
+use pd_domain::id::UserId;
+use pd_domain::sealed::{Sealed, SealedKey};
+use pd_domain::user::{Role, User};
+use pd_wire::rest::user as wire;
+use pd_wire::rest::user::UserUpdate;
+use serde_json::json;
+
+use super::teams::TeamFilter;
+use crate::deps::Deps;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::{self, contains};
+use crate::rest::listing::Filter;
+use crate::rest::reply;
+use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+use crate::routes::{Routes, SelfService};
+use crate::view::View;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default()
+        .get("/users", Observe, list::<User>)
+        .post("/users", Administer, create::<User>)
+        .get("/users/me", Observe, me)
+        .get("/users/{id}", Observe, get::<User>)
+        // For administrators, because the role is a field of the user.
+        .put("/users/{id}", Administer, update::<User>)
+        .or_self(SelfService::OwnPath("all but the role and the e-mail address"))
+        .delete("/users/{id}", Administer, delete::<User>)
+        .get("/users/{id}/license", Observe, license)
+}
+
+impl Resource for User {
+    type Shown = wire::User;
+    const DELETE: fn(UserId) -> Operation = |id| Operation::DeleteUser { id };
+
+    fn show(&self, view: &View<'_>) -> Result<wire::User, Error> {
+        Ok(view.user(self))
+    }
+
+    fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
+        let view = cx.view()?;
+        let teams = TeamFilter::parse(&cx.query, &cx.state)?;
+        let query = cx.query.get("query").unwrap_or("");
+        if query.is_empty() && !teams.is_set() {
+            return Ok(None);
+        }
+        Ok(Some(Box::new(move |user| {
+            teams.matches(user.id)
+                && (contains(&user.name, query) || contains(&view.open(user, &user.email), query))
+        })))
+    }
+}
+
+impl Editable for User {
+    type Body = UserUpdate;
+
+    fn edit(cx: &RequestContext, old: Option<&Self>, body: UserUpdate) -> Result<Operation, Error> {
+        let email = body.email.map(|text| email(&text)).transpose()?;
+        let role = body.role.map(role_of);
+        let Some(old) = old else {
+            let missing = |name: &str| Error::invalid(format!("user: missing field `{name}`"));
+            let email = email.ok_or_else(|| missing("email"))?;
+            let deps = cx.deps();
+            let key = deps.keyring.new_user_key(&*deps.ids);
+            return Ok(Operation::CreateUser(Box::new(NewUser {
+                name: body.name.ok_or_else(|| missing("name"))?.into(),
+                email: sealed(deps, &key, &email)?,
+                key,
+                role: role.unwrap_or(Role::User),
+                time_zone: time_zone(body.time_zone.as_deref().unwrap_or("UTC"))?,
+                job_title: body.job_title.flatten().map(Into::into),
+                description: body.description.flatten().map(Into::into),
+                color: body.color.map(Into::into),
+            })));
+        };
+        // Sealing the same address again would look like a change.
+        let email = email.filter(|email| *email != cx.view_open(old, &old.email));
+        let role = role.filter(|role| *role != old.role);
+        if !cx.may_act_for_others() && (role.is_some() || email.is_some()) {
+            return Err(Error::denied(
+                "only an owner or admin can change the role or the e-mail address of a user",
+            ));
+        }
+        let change = Box::new(UserChange {
+            name: body.name.map(Into::into),
+            email: email.map(|email| cx.seal(old, &email)).transpose()?,
+            role,
+            time_zone: body.time_zone.as_deref().map(time_zone).transpose()?,
+            job_title: body.job_title.map(|text| text.map(Into::into)),
+            description: body.description.map(|text| text.map(Into::into)),
+            color: body.color.map(Into::into),
+        });
+        Ok(Operation::UpdateUser { id: old.id, change })
+    }
+}
+
+/// The user on whose behalf the token acts. For a token of the account the error is a string, in which clients search
+/// for this very phrase.
+async fn me(cx: RequestContext) -> Result<Response, Error> {
+    match cx.token.user {
+        Some(id) => reply::one(cx.view()?.user(&*cx.object::<User>(&id.to_string())?)),
+        None => Ok(reply::json(
+            StatusCode::BAD_REQUEST,
+            &json!({"error": "The current user cannot be determined from an account-level access token"}),
+        )),
+    }
+}
+
+async fn license(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    cx.object::<User>(&id)?;
+    reply::one(crate::compat::license(&cx, None)?)
+}
+
+impl RequestContext {
+    /// A user's contact data in clear; empty if it cannot be opened.
+    pub(crate) fn view_open(&self, user: &User, sealed: &Sealed) -> String {
+        self.deps().keyring.open(&user.key, sealed).unwrap_or_default()
+    }
+
+    pub(crate) fn seal(&self, user: &User, plain: &str) -> Result<Sealed, Error> {
+        sealed(self.deps(), &user.key, plain)
+    }
+}
+
+fn sealed(deps: &Deps, key: &SealedKey, plain: &str) -> Result<Sealed, Error> {
+    deps.keyring.seal(key, plain, &*deps.ids).map_err(|error| Error::internal(error.to_string()))
+}
+
+fn email(text: &str) -> Result<String, Error> {
+    address::email(text).map_err(|refused| Error::invalid(format!("email: {refused}")))
+}
+
+fn time_zone(name: &str) -> Result<Arc<str>, Error> {
+    fields::time_zone("user.time_zone", name)
+}
+
+pub(crate) fn role_of(role: wire::Role) -> Role {
+    match role {
+        wire::Role::Owner => Role::Owner,
+        wire::Role::Admin => Role::Admin,
+        wire::Role::User => Role::User,
+        wire::Role::LimitedUser => Role::LimitedUser,
+        wire::Role::Observer => Role::Observer,
+        wire::Role::ReadOnlyUser => Role::ReadOnlyUser,
+        wire::Role::ReadOnlyLimitedUser => Role::ReadOnlyLimitedUser,
+        wire::Role::RestrictedAccess => Role::RestrictedAccess,
+    }
+}

@@ -1,0 +1,239 @@
+//! Authentication, permissions and rate limits of API requests.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use axum::extract::{MatchedPath, Request, State as Extract};
+use axum::middleware::Next;
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderMap, HeaderValue, header};
+use pd_base::time::Timestamp;
+use pd_domain::access::{Access, last_administrator};
+use pd_domain::id::TokenId;
+use pd_domain::incidents::state::State;
+use pd_domain::token::{Scope, Token};
+use pd_pipeline::keyring::hex;
+use sha2::{Digest as _, Sha256};
+use subtle::ConstantTimeEq as _;
+
+use super::context::Api;
+use super::error::Error;
+use super::{foreign_text, redaction};
+use crate::routes::{self, Route, SelfService};
+
+const WINDOW: Duration = Duration::from_secs(60);
+/// Added to a refusal when no owner or admin is left who could grant more access.
+const NO_ADMINISTRATOR_HINT: &str =
+    "; no owner or admin has a valid token: run `pd admin token` on the server to create one";
+
+/// Middleware that checks the token, its access and its rate limit.
+pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Request, next: Next) -> Response {
+    let state = api.deps.incidents.borrow().clone();
+    let now = api.deps.clock.now();
+    let token = match authenticate(&state, request.headers(), now) {
+        Ok(token) => token,
+        Err(error) => return error.into_response(),
+    };
+    let route = match check_access(&api.routes, &state, &token, &request, now) {
+        Ok(route) => route,
+        Err(error) => return error.into_response(),
+    };
+    let usage = api.rate_limit.take(token.id, api.deps.clock.monotonic());
+    let mut response = match usage {
+        Some(Usage { exceeded: true, reset, .. }) => Error::too_many(reset).into_response(),
+        Some(_) | None => {
+            request.extensions_mut().insert(Arc::clone(&token));
+            request.extensions_mut().insert(route);
+            let is_marked = token.scope == Scope::Agent && foreign_text::may_be_in(request.uri().path());
+            let answer = redaction::redact_response(&api, &token, next.run(request).await).await;
+            if is_marked { foreign_text::mark_response(answer).await } else { answer }
+        }
+    };
+    if let Some(usage) = usage {
+        usage.write_headers(response.headers_mut());
+    }
+    response
+}
+
+/// The requested route, if the token has its access or the request may concern only the token's own user.
+fn check_access(
+    table: &[Route],
+    state: &State,
+    token: &Token,
+    request: &Request,
+    now: Timestamp,
+) -> Result<Route, Error> {
+    let access = Access::current(state, token);
+    let path = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
+    let route = routes::find(table, request.method(), path);
+    let oneself = token.user.filter(|_| access >= Access::ManageSelf).map(|id| id.to_string());
+    let is_own = oneself.is_some_and(|id| match route.self_service {
+        Some(SelfService::OwnPath(_)) => request.uri().path().split('/').nth(2) == Some(&id),
+        Some(SelfService::CheckedByHandler(_)) => true,
+        None => false,
+    });
+    if access >= route.access || is_own { Ok(route) } else { Err(access_denied(state, token, access, now)) }
+}
+
+/// The error for a token whose access is not sufficient.
+pub(crate) fn access_denied(state: &State, token: &Token, access: Access, now: Timestamp) -> Error {
+    let mut error = format!("the token `{}` may only {}", token.label, access.phrase());
+    if token.scope == Scope::Agent {
+        error.push_str(": it belongs to an agent, and this needs a person");
+    } else if last_administrator(state, now).is_none() {
+        error.push_str(NO_ADMINISTRATOR_HINT);
+    }
+    Error::denied(error)
+}
+
+pub(crate) fn authenticate(state: &State, headers: &HeaderMap, now: Timestamp) -> Result<Arc<Token>, Error> {
+    let shown = headers
+        .get(header::AUTHORIZATION)
+        .and_then(|value| value.to_str().ok())
+        .and_then(token_in_header)
+        .ok_or_else(Error::unauthenticated)?;
+    find_by_secret(state.tokens.values(), shown, |token| &token.sha256)
+        .filter(|token| token.expires_at.is_none_or(|at| now < at))
+        .cloned()
+        .ok_or_else(Error::unauthenticated)
+}
+
+/// The token in `Token token=KEY`, `Token token="KEY"` or `Bearer KEY`.
+fn token_in_header(value: &str) -> Option<&str> {
+    let (scheme, rest) = value.trim().split_once(' ')?;
+    let rest = rest.trim();
+    let key = match scheme.to_ascii_lowercase().as_str() {
+        "token" => rest.strip_prefix("token=").unwrap_or(rest),
+        "bearer" => rest,
+        _ => return None,
+    };
+    Some(key.trim_matches('"')).filter(|key| !key.is_empty())
+}
+
+/// The object with this secret, of which `sha256` is stored. Compares with every object, so that timing reveals nothing
+/// about near matches.
+pub(crate) fn find_by_secret<'a, T>(
+    objects: impl Iterator<Item = &'a Arc<T>>,
+    secret: &str,
+    sha256: impl Fn(&T) -> &str,
+) -> Option<&'a Arc<T>> {
+    let hash = sha256_hex(secret);
+    let matches = |it: &&Arc<T>| bool::from(sha256(it).as_bytes().ct_eq(hash.as_bytes()));
+    objects.filter(matches).last()
+}
+
+/// SHA-256 as tokens are stored: lower-case hex.
+pub fn sha256_hex(text: &str) -> String {
+    hex(&Sha256::digest(text.as_bytes()))
+}
+
+/// Counts the requests of each client, such as a token, in windows of a minute.
+#[derive(Debug)]
+pub(crate) struct RateLimit<K = TokenId> {
+    per_minute: Option<u32>,
+    // A lock rather than a task: it is held for one lookup, and never across an await.
+    windows: Mutex<BTreeMap<K, Window>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Window {
+    began: Duration,
+    used: u32,
+}
+
+/// How much of its limit a token has used.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Usage {
+    limit: u32,
+    remaining: u32,
+    pub(crate) reset: Duration,
+    pub(crate) exceeded: bool,
+}
+
+impl<K: Ord> RateLimit<K> {
+    /// `None`: no limit.
+    pub(crate) fn new(per_minute: Option<u32>) -> Self {
+        Self { per_minute, windows: Mutex::default() }
+    }
+
+    /// Counts a request; `None` if there is no limit.
+    pub(crate) fn take(&self, client: K, now: Duration) -> Option<Usage> {
+        let limit = self.per_minute?;
+        let mut windows = self.windows.lock().unwrap_or_else(PoisonError::into_inner);
+        // Drop ended windows; those of deleted tokens would accumulate.
+        windows.retain(|_, window| now.saturating_sub(window.began) < WINDOW);
+        let window = windows.entry(client).or_insert(Window { began: now, used: 0 });
+        let over = window.used >= limit;
+        window.used = window.used.saturating_add(1);
+        let reset = WINDOW.saturating_sub(now.saturating_sub(window.began));
+        Some(Usage { limit, remaining: limit.saturating_sub(window.used), reset, exceeded: over })
+    }
+}
+
+impl Usage {
+    fn write_headers(self, headers: &mut HeaderMap) {
+        let reset = self.reset.as_millis().div_ceil(1000);
+        let reset = u64::try_from(reset).unwrap_or(u64::MAX);
+        headers.insert("ratelimit-limit", HeaderValue::from(self.limit));
+        headers.insert("ratelimit-remaining", HeaderValue::from(self.remaining));
+        headers.insert("ratelimit-reset", HeaderValue::from(reset));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pd_domain::token::Scope;
+
+    use super::*;
+
+    #[test]
+    fn tokens_are_shown_in_many_ways() {
+        for (value, key) in [
+            ("Token token=abc", Some("abc")),
+            ("Token token=\"abc\"", Some("abc")),
+            ("token  token=abc ", Some("abc")),
+            ("Bearer abc", Some("abc")),
+            ("Token abc", Some("abc")),
+            ("Basic abc", None),
+            ("abc", None),
+            ("Token token=", None),
+            ("", None),
+        ] {
+            assert_eq!(token_in_header(value), key, "{value}");
+        }
+    }
+
+    #[test]
+    fn whoever_finds_no_administrator_is_told_how_to_get_one() {
+        let token = Token {
+            id: TokenId("PTOKEN1".parse().expect("an id")),
+            sha256: "".into(),
+            user: None,
+            scope: Scope::Read,
+            role: None,
+            label: "first token".into(),
+            created_at: Timestamp::EPOCH,
+            expires_at: None,
+        };
+        let error = access_denied(&State::default(), &token, Access::Observe, Timestamp::EPOCH);
+        let said = format!("{error:?}");
+        assert!(
+            said.contains("`first token` may only read") && said.contains("run `pd admin token`"),
+            "{said}"
+        );
+    }
+
+    #[test]
+    fn a_window_ends_after_a_minute() {
+        let token = TokenId("PTOKEN1".parse().expect("an id"));
+        let limit = RateLimit::new(Some(2));
+        let at = Duration::from_secs;
+        let over = |now| limit.take(token, now).map(|usage| (usage.exceeded, usage.remaining));
+        assert_eq!(over(at(0)), Some((false, 1)));
+        assert_eq!(over(at(59)), Some((false, 0)));
+        assert_eq!(over(at(59)), Some((true, 0)));
+        assert_eq!(over(at(60)), Some((false, 1)));
+        assert_eq!(RateLimit::new(None).take(token, at(0)), None);
+    }
+}

@@ -1,0 +1,224 @@
+//! The context of a request: the caller, one consistent state, the query and the links of the answer.
+
+use std::sync::Arc;
+
+use axum::extract::FromRequestParts;
+use http::request;
+use pd_base::address;
+use pd_domain::access::Access;
+use pd_domain::command::{Actor, CommandOutput, CommandResult, Operation};
+use pd_domain::format;
+use pd_domain::id::{IdKey, ObjectId, UserId};
+use pd_domain::incident::ClosedIncident;
+use pd_domain::incidents::state::State;
+use pd_domain::incidents::table::Object;
+use pd_domain::privacy::Viewer;
+use pd_domain::token::Token;
+
+use super::auth::{self, RateLimit};
+use super::error::Error;
+use super::links::Links;
+use super::query::Query;
+use crate::deps::Deps;
+use crate::on_call::contact_checks;
+use crate::on_call::oncalls::OnCallCache;
+use crate::routes::Route;
+use crate::view::View;
+
+const IDEMPOTENCY_KEY_MAX: usize = 255;
+
+/// The dependencies, and what all requests share.
+#[derive(Debug)]
+pub(crate) struct Api {
+    pub(crate) deps: Deps,
+    pub(crate) routes: Vec<Route>,
+    pub(crate) rate_limit: RateLimit,
+    /// For invalid links in messages, by groups of client addresses.
+    pub(crate) invalid_links: RateLimit<u64>,
+    pub(crate) oncall_cache: OnCallCache,
+    pub(crate) contact_limits: contact_checks::Limits,
+}
+
+pub(crate) struct RequestContext {
+    api: Arc<Api>,
+    /// Consistent throughout the request; a command replaces it by the state that includes its result.
+    pub(crate) state: Arc<State>,
+    pub(crate) token: Arc<Token>,
+    pub(crate) query: Query,
+    pub(crate) links: Links,
+    /// The access needed to make this request for other users.
+    needed_access: Access,
+    from: Option<String>,
+    requester: Option<UserId>,
+    idempotency_key: Option<Arc<str>>,
+}
+
+impl FromRequestParts<Arc<Api>> for RequestContext {
+    type Rejection = Error;
+
+    async fn from_request_parts(request: &mut request::Parts, api: &Arc<Api>) -> Result<Self, Error> {
+        let token = request.extensions.get::<Arc<Token>>().cloned().ok_or_else(Error::unauthenticated)?;
+        let text =
+            |name: &str| request.headers.get(name).and_then(|value| value.to_str().ok()).map(str::trim);
+        let idempotency_key = match text("idempotency-key") {
+            Some(key) if key.len() > IDEMPOTENCY_KEY_MAX => {
+                return Err(Error::invalid(format!(
+                    "Idempotency-Key: longer than {IDEMPOTENCY_KEY_MAX} characters"
+                )));
+            }
+            key => key.filter(|key| !key.is_empty()).map(Arc::from),
+        };
+        Ok(Self {
+            state: api.deps.incidents.borrow().clone(),
+            token,
+            needed_access: request.extensions.get::<Route>().map_or(Access::Administer, |route| route.access),
+            query: Query::parse(request.uri.query().unwrap_or("")),
+            links: Links::of(&api.deps.settings, &request.uri, &request.headers),
+            from: text("from").filter(|from| !from.is_empty()).map(str::to_owned),
+            requester: None,
+            idempotency_key,
+            api: api.clone(),
+        })
+    }
+}
+
+impl RequestContext {
+    /// Shifts that were rendered for earlier pages of `/oncalls`.
+    pub(crate) fn oncall_cache(&self) -> &OnCallCache {
+        &self.api.oncall_cache
+    }
+
+    pub(crate) fn contact_limits(&self) -> &contact_checks::Limits {
+        &self.api.contact_limits
+    }
+
+    /// Refuses a request before it is stored, because processes of older releases read doors, too.
+    pub(crate) fn require_format(&self, needed: u16) -> Result<(), Error> {
+        format::refusal(self.state.format, needed).map_or(Ok(()), |reason| Err(Error::invalid(reason)))
+    }
+
+    pub(crate) fn deps(&self) -> &Deps {
+        &self.api.deps
+    }
+
+    pub(crate) fn id_key(&self) -> Result<IdKey, Error> {
+        // There are no tokens before the installation is set up.
+        self.state.account.as_ref().map(|account| account.id_key).ok_or_else(Error::unauthenticated)
+    }
+
+    /// A view with the current names of objects.
+    pub(crate) fn view(&self) -> Result<View<'_>, Error> {
+        self.view_of(None)
+    }
+
+    /// A view of an archived incident, with the names that were stored with it.
+    pub(crate) fn view_of<'a>(&'a self, closed: Option<&'a ClosedIncident>) -> Result<View<'a>, Error> {
+        let deps = self.deps();
+        let on_call = deps.settings.on_call_contacts.then(|| (&*self.state, deps.clock.now()));
+        let viewer = Viewer::new(self.access(), self.token.user, on_call);
+        let view = View::new(deps, &self.state, &self.links, &self.query, viewer);
+        Ok(View { closed, ..view.ok_or_else(Error::unauthenticated)? })
+    }
+
+    /// The object with this id. An invalid id is answered like an unknown one, with 404.
+    pub(crate) fn object<T: Object>(&self, id: &str) -> Result<Arc<T>, Error> {
+        let key = id.parse::<ObjectId>().ok().map(T::Id::from);
+        let object = key.and_then(|key| T::table(&self.state).get(&key)).cloned();
+        object.ok_or_else(|| Error::unknown_id(T::KIND.names().label, id))
+    }
+
+    /// The user on whose behalf the caller acts: the token's user. Only a token of the account or of an administrator
+    /// may name another, by `From` or in the body. PagerDuty's clients send `From` with every change, so it is ignored
+    /// for other tokens.
+    pub(crate) fn actor(&self) -> Result<Actor, Error> {
+        if let Some(own) = self.token.user.filter(|_| self.access() < Access::Administer) {
+            return Ok(Actor { user: Some(own), token: Some(self.token.id) });
+        }
+        let user = match (&self.requester, &self.from) {
+            (Some(user), _) => Some(*user),
+            (None, Some(email)) => Some(self.user_by_email(email).ok_or_else(|| Error::no_requester(email))?),
+            (None, None) => self.token.user,
+        };
+        Ok(Actor { user, token: Some(self.token.id) })
+    }
+
+    pub(crate) fn access(&self) -> Access {
+        Access::current(&self.state, &self.token)
+    }
+
+    /// Whether the caller may make this request for every user, not only for itself.
+    pub(crate) fn may_act_for_others(&self) -> bool {
+        self.access() >= self.needed_access
+    }
+
+    /// Fails unless the caller may make this request for every user, or `whose` is the caller's own user.
+    pub(crate) fn require_permission_for(&self, whose: Option<UserId>) -> Result<(), Error> {
+        if self.may_act_for_others() || (whose.is_some() && whose == self.token.user) {
+            return Ok(());
+        }
+        Err(auth::access_denied(&self.state, &self.token, self.access(), self.deps().clock.now()))
+    }
+
+    /// Sets the requester that the body names.
+    pub(crate) fn set_requester(&mut self, user: UserId) {
+        self.requester = Some(user);
+    }
+
+    fn user_by_email(&self, email: &str) -> Option<UserId> {
+        let of = |email: &str| {
+            let fingerprint = self.deps().keyring.fingerprint(email);
+            self.state.users.with_unique_key(&fingerprint).map(|user| user.id)
+        };
+        of(email).or_else(|| of(&address::email(email).ok()?))
+    }
+
+    pub(crate) fn has_idempotency_key(&self) -> bool {
+        self.idempotency_key.is_some()
+    }
+
+    /// Submits a command. Afterwards [`Self::state`] includes its changes. `subject` is the id in the path, if there is
+    /// one: see [`Error::rejected`].
+    pub(crate) async fn submit(
+        &mut self,
+        ask: Operation,
+        subject: Option<&str>,
+    ) -> Result<CommandOutput, Error> {
+        let key = self.idempotency_key.clone();
+        self.submit_with_key(key, ask, subject).await
+    }
+
+    /// Submits a command that creates an object, and returns its id. `what` is the object in an error: `heartbeat`.
+    pub(crate) async fn submit_new(
+        &mut self,
+        ask: Operation,
+        subject: Option<&str>,
+        what: &str,
+    ) -> Result<ObjectId, Error> {
+        let CommandOutput::Object(id) = self.submit(ask, subject).await? else {
+            let article = if what.starts_with(['a', 'e', 'i', 'o']) { "an" } else { "a" };
+            return Err(Error::internal(format!("creating {article} {what} returned an unexpected result")));
+        };
+        Ok(id)
+    }
+
+    /// Submits one of several commands for the same request, which cannot share its idempotency key.
+    pub(crate) async fn submit_part(&mut self, ask: Operation) -> Result<CommandOutput, Error> {
+        self.submit_with_key(None, ask, None).await
+    }
+
+    async fn submit_with_key(
+        &mut self,
+        key: Option<Arc<str>>,
+        ask: Operation,
+        subject: Option<&str>,
+    ) -> Result<CommandOutput, Error> {
+        let actor = self.actor()?;
+        let verdict = self.deps().commands.submit(actor, key, ask).await?;
+        let state = self.deps().incidents.borrow().clone();
+        self.state = state;
+        match verdict {
+            CommandResult::Done(done) => Ok(done),
+            CommandResult::Rejected(rejection) => Err(Error::rejected(rejection, subject)),
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Pages of objects of one kind, in the order of the table's indices: nothing is sorted for a page.
+
+use std::sync::Arc;
+
+use pd_domain::incidents::table::{Object, Table};
+use pd_wire::rest::envelope::Page;
+
+use super::error::Error;
+use super::query::{PageRequest, Query};
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Order {
+    /// Oldest first.
+    Age,
+    /// By name, regardless of case.
+    Name,
+    /// By name, descending.
+    NameDescending,
+}
+
+impl Order {
+    /// Parses `sort_by`, which accepts only names.
+    pub(crate) fn parse(query: &Query, otherwise: Self) -> Result<Self, Error> {
+        match query.get("sort_by") {
+            None => Ok(otherwise),
+            Some("name" | "name:asc") => Ok(Self::Name),
+            Some("name:desc") => Ok(Self::NameDescending),
+            Some(other) => {
+                Err(Error::invalid(format!("sort_by: `{other}` is not one of name, name:asc, name:desc")))
+            }
+        }
+    }
+}
+
+/// Whether the query asks for an object; `None`: it asks for all.
+pub(crate) type Filter<'a, T> = Option<Box<dyn Fn(&T) -> bool + 'a>>;
+
+/// The page of objects that match the filter. Without a filter, those before the page are not read.
+pub(crate) fn list_page<'a, T: Object>(
+    table: &'a Table<T>,
+    order: Order,
+    ask: PageRequest,
+    filter: Option<&dyn Fn(&T) -> bool>,
+) -> (Vec<&'a Arc<T>>, Page) {
+    let ids: Box<dyn Iterator<Item = &T::Id>> = match order {
+        Order::Age => Box::new(table.by_age()),
+        Order::Name => Box::new(table.by_name()),
+        Order::NameDescending => Box::new(table.by_name().rev()),
+    };
+    let is_wanted = |id: &T::Id| filter.is_none_or(|filter| table.get(id).is_some_and(|it| filter(it)));
+    let (ids, page) = ask.take_page(ids.filter(|id| is_wanted(id)));
+    (ids.into_iter().filter_map(|id| table.get(id)).collect(), page)
+}

@@ -1,0 +1,50 @@
+//! Removes keys from answers to callers who may not see them, wherever they occur: in fields, events and texts.
+
+use std::sync::Arc;
+
+use axum::body::{Body, HttpBody as _};
+use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
+use http::header;
+use http_body_util::BodyExt as _;
+use pd_domain::access::Access;
+use pd_domain::privacy::{PrivateData, Relation, hide_keys, is_visible};
+use pd_domain::token::Token;
+
+use super::context::Api;
+use super::error::Error;
+
+/// The answer as this token may see it.
+pub(crate) async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, answer: Response) -> Response {
+    if may_see_keys(api, token) {
+        return answer;
+    }
+    let (mut head, body) = answer.into_parts();
+    if body.size_hint().exact().is_none() {
+        // Each part of a stream holds complete events. Access is checked again for each, since the user's role may
+        // change.
+        let (api, token) = (Arc::clone(api), Arc::clone(token));
+        let body = body.map_frame(move |part| {
+            part.map_data(|text| if may_see_keys(&api, &token) { text } else { redact(&api, text) })
+        });
+        return Response::from_parts(head, Body::new(body));
+    }
+    let Ok(text) = body.collect().await else {
+        return Error::internal("an answer could not be read").into_response();
+    };
+    let text = text.to_bytes();
+    let shown = redact(api, text.clone());
+    if shown != text {
+        head.headers.remove(header::CONTENT_LENGTH);
+    }
+    Response::from_parts(head, shown.into())
+}
+
+fn may_see_keys(api: &Api, token: &Token) -> bool {
+    is_visible(PrivateData::Key, Access::current(&api.deps.incidents.borrow(), token), Relation::Other)
+}
+
+pub(crate) fn redact(api: &Api, text: Bytes) -> Bytes {
+    let state = Arc::clone(&api.deps.incidents.borrow());
+    hide_keys(&state, &text).map_or(text, Bytes::from)
+}

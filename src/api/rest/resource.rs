@@ -1,0 +1,91 @@
+//! What clients can do with every kind of configuration object: list, get, create, update and delete.
+
+use axum::extract::Path;
+use pd_domain::command::Operation;
+use pd_domain::incidents::table::Object;
+use pd_wire::rest::envelope::{Named, One};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::body::Body;
+use super::context::RequestContext;
+use super::error::{Error, Reply};
+use super::listing::{Filter, Order, list_page};
+use super::reply;
+use crate::view::View;
+
+/// A kind of object that clients can read and delete.
+pub(crate) trait Resource: Object + Send + Sync {
+    /// As in answers.
+    type Shown: Named + Serialize + Send;
+
+    /// The order of the list.
+    const ORDER: Order = Order::Name;
+    /// Whether `sort_by` can change it.
+    const SORTABLE: bool = false;
+    const DELETE: fn(Self::Id) -> Operation;
+
+    fn show(&self, view: &View<'_>) -> Result<Self::Shown, Error>;
+
+    /// Adds what only the archive knows.
+    fn add_archived(_: &RequestContext, _: &mut [Self::Shown]) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
+    fn filter(_: &RequestContext) -> Result<Filter<'_, Self>, Error> {
+        Ok(None)
+    }
+}
+
+/// A kind of object that one command creates, and one changes.
+pub(crate) trait Editable: Resource {
+    /// Of both requests.
+    type Body: Named + DeserializeOwned + Send + 'static;
+
+    /// `old`: the object to change; `None`: a new one.
+    fn edit(cx: &RequestContext, old: Option<&Self>, body: Self::Body) -> Result<Operation, Error>;
+}
+
+pub(crate) async fn list<T: Resource>(cx: RequestContext) -> Reply {
+    let (mut shown, page) = {
+        let filter = T::filter(&cx)?;
+        let order = if T::SORTABLE { Order::parse(&cx.query, T::ORDER)? } else { T::ORDER };
+        let (found, page) = list_page(T::table(&cx.state), order, cx.query.page()?, filter.as_deref());
+        let view = cx.view()?;
+        (found.into_iter().map(|object| object.show(&view)).collect::<Result<Vec<_>, _>>()?, page)
+    };
+    T::add_archived(&cx, &mut shown).await;
+    reply::paged(shown, page)
+}
+
+pub(crate) async fn get<T: Resource>(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    reply::one(shown::<T>(&cx, &id).await?)
+}
+
+pub(crate) async fn create<T: Editable>(mut cx: RequestContext, Body(One(new)): Body<One<T::Body>>) -> Reply {
+    let operation = T::edit(&cx, None, new)?;
+    let id = cx.submit_new(operation, None, T::KIND.names().label).await?;
+    reply::created(shown::<T>(&cx, id.as_str()).await?)
+}
+
+pub(crate) async fn update<T: Editable>(
+    mut cx: RequestContext,
+    Path(id): Path<String>,
+    Body(One(update)): Body<One<T::Body>>,
+) -> Reply {
+    let operation = T::edit(&cx, Some(&*cx.object::<T>(&id)?), update)?;
+    cx.submit(operation, Some(&id)).await?;
+    reply::one(shown::<T>(&cx, &id).await?)
+}
+
+pub(crate) async fn delete<T: Resource>(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let key = cx.object::<T>(&id)?.id();
+    cx.submit(T::DELETE(key), Some(&id)).await?;
+    reply::no_content()
+}
+
+async fn shown<T: Resource>(cx: &RequestContext, id: &str) -> Result<T::Shown, Error> {
+    let mut shown = cx.object::<T>(id)?.show(&cx.view()?)?;
+    T::add_archived(cx, std::slice::from_mut(&mut shown)).await;
+    Ok(shown)
+}

@@ -1,0 +1,89 @@
+//! `/format`: enables a newer storage format. An addition of `pd`.
+
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_domain::access::Access::Administer;
+use pd_domain::command::Operation;
+use pd_domain::format;
+use pd_wire::rest::envelope::One;
+use pd_wire::status::{Format, Process, ProcessReport};
+
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
+use crate::routes::Routes;
+
+/// A process that has not reported for this long has ended.
+const ENDED_AFTER: Duration = Duration::from_secs(10 * 60);
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().put("/format", Administer, enable)
+}
+
+/// Allows entries and snapshots in this format, if every process can read it. This cannot be undone.
+async fn enable(mut cx: RequestContext, Body(One(wanted)): Body<One<Format>>) -> Reply {
+    let parts = cx.deps();
+    let (process, peers) = (parts.process.borrow().clone(), parts.peers.borrow().clone());
+    format_blocker(wanted.version, &process, &peers, parts.clock.now()).map_or(Ok(()), Err)?;
+    cx.submit(Operation::EnableFormat { format: wanted.version }, None).await?;
+    reply::one(Format { version: format::of(cx.state.format) })
+}
+
+/// The error if a process cannot read this format, or if there may be processes that are not known yet.
+fn format_blocker(wanted: u16, process: &Process, peers: &[ProcessReport], now: Timestamp) -> Option<Error> {
+    let is_among_many = process.stages.iter().any(|stage| stage.works_on.is_some());
+    if is_among_many && !peers.iter().any(|peer| peer.process.process == process.process) {
+        let reason = "this process does not know the others yet: try again in half a minute";
+        return Some(Error::conflict(reason));
+    }
+    let lives = |peer: &&ProcessReport| {
+        Timestamp::parse(&peer.told_at).is_some_and(|at| now.since(at) < ENDED_AFTER)
+            || peer.told_at.is_empty()
+    };
+    let old = peers.iter().filter(lives).filter(|peer| format::of(peer.process.newest_format) < wanted);
+    let old: Vec<&str> = old.map(|peer| peer.process.node.as_str()).collect();
+    (!old.is_empty()).then(|| {
+        Error::conflict(format!(
+            "these nodes run a release that does not read format {wanted}: {}. Update them first; one that is gone for good \
+             counts for ten more minutes",
+            old.join(", ")
+        ))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use pd_wire::status::Stage;
+
+    use super::*;
+
+    #[test]
+    fn every_living_process_must_read_the_format() {
+        let now = Timestamp::parse("2027-01-01T12:00:00Z").expect("a time");
+        let stage = |works_on| Stage { works_on, ..Stage::default() };
+        let process = |node: &str, newest_format, works_on| Process {
+            node: node.to_owned(),
+            process: node.to_owned(),
+            newest_format,
+            stages: vec![stage(works_on)],
+            ..Process::default()
+        };
+        let peer = |node, newest_format, told_at: &str| ProcessReport {
+            process: process(node, newest_format, Some(Vec::new())),
+            told_at: told_at.to_owned(),
+        };
+        let (lately, long_ago) = ("2027-01-01T11:59:50Z", "2027-01-01T11:00:00Z");
+        let (me, alone) = (process("a", 2, Some(Vec::new())), process("a", 2, None));
+        let refused = |process: &Process, peers: &[ProcessReport]| {
+            format_blocker(2, process, peers, now).map(|error| format!("{error:?}"))
+        };
+        assert_eq!(refused(&alone, &[]), None);
+        assert!(refused(&me, &[]).expect("not known yet").contains("try again"));
+        assert_eq!(refused(&me, &[peer("a", 2, lately), peer("b", 2, lately)]), None);
+        let old = refused(&me, &[peer("a", 2, lately), peer("b", 0, lately)]).expect("an old one");
+        assert!(old.contains("format 2: b."), "{old}");
+        assert_eq!(refused(&me, &[peer("a", 2, lately), peer("b", 0, long_ago)]), None);
+    }
+}

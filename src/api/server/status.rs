@@ -1,0 +1,93 @@
+//! `/health`, `/metrics` and `/status`: the status of the process and of the installation.
+
+use std::sync::Arc;
+
+use axum::extract::State as Extract;
+use axum::response::{IntoResponse as _, Response};
+use http::{StatusCode, header};
+use pd_domain::access::Access::Observe;
+use pd_domain::format;
+use pd_domain::incidents::state::{OpenCount, State};
+use pd_wire::status::{Door, IncidentCounts, Quarantine, Quarantined, Status};
+
+use crate::deps::Deps;
+use crate::rest::context::{Api, RequestContext};
+use crate::rest::error::Reply;
+use crate::rest::reply;
+use crate::routes::Routes;
+
+const QUARANTINED_MAX: usize = 10;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/status", Observe, status)
+}
+
+/// `GET /health`, for everybody
+pub(crate) async fn health(Extract(api): Extract<Arc<Api>>) -> Response {
+    let process = api.deps.process.borrow().clone();
+    let status = if process.health.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    reply::json(status, &process.health)
+}
+
+/// `GET /metrics`, for everybody
+pub(crate) async fn metrics(Extract(api): Extract<Arc<Api>>) -> Response {
+    let form = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+    ([(header::CONTENT_TYPE, form)], (api.deps.metrics)()).into_response()
+}
+
+async fn status(cx: RequestContext) -> Reply {
+    reply::one(report(cx.deps(), &cx.state))
+}
+
+pub(crate) fn report(parts: &Deps, state: &State) -> Status {
+    let process = parts.process.borrow().clone();
+    Status {
+        process: process.as_ref().clone(),
+        now: parts.clock.now().to_iso_millis(),
+        incidents: counts(state),
+        format: format::of(state.format),
+        processes: parts.peers.borrow().to_vec(),
+        doors: doors(state),
+        quarantine: quarantine(state),
+    }
+}
+
+fn counts(state: &State) -> IncidentCounts {
+    let open = state.open_counts.values().fold(OpenCount::default(), |sum, count| OpenCount {
+        triggered: sum.triggered + count.triggered,
+        acknowledged: sum.acknowledged + count.acknowledged,
+        held: sum.held + count.held,
+    });
+    let all = state.incidents.len() as u64;
+    IncidentCounts {
+        triggered: open.triggered,
+        acknowledged: open.acknowledged,
+        held: open.held,
+        resolved: all.saturating_sub(open.triggered + open.acknowledged + open.held),
+        opened: state.incidents_total,
+    }
+}
+
+fn doors(state: &State) -> Vec<Door> {
+    let door = |(id, door): (&uuid::Uuid, &pd_domain::incidents::state::Door)| Door {
+        door: id.to_string(),
+        process: door.process.to_string(),
+        opened_at: door.opened_at.to_iso(),
+    };
+    state.doors.iter().map(door).collect()
+}
+
+fn quarantine(state: &State) -> Quarantine {
+    let newest = state.quarantine.iter().rev().take(QUARANTINED_MAX);
+    Quarantine {
+        total: state.quarantined_total,
+        last: newest
+            .map(|it| Quarantined {
+                address: it.address.to_string(),
+                command: it.command,
+                reason: it.reason.to_string(),
+                at: it.at.to_iso_millis(),
+            })
+            .collect(),
+    }
+}

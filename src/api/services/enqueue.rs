@@ -1,0 +1,49 @@
+//! `POST /services/{id}/events`: an addition of `pd`. Accepts events from users who may act on incidents but cannot see
+//! the routing key by which monitoring sends.
+
+use axum::extract::{Path, Request};
+use http::{HeaderValue, Method, Uri, header};
+use pd_base::kind::EVENTS_V2;
+use pd_domain::access::Access::Respond;
+use pd_domain::incidents::state::State;
+use pd_domain::privacy::{key_of, placeholder_id};
+use pd_domain::service::Service;
+use tower::ServiceExt as _;
+
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::routes::Routes;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().post("/services/{id}/events", Respond, enqueue)
+}
+
+/// The body and the answer are those of `/v2/enqueue`.
+async fn enqueue(cx: RequestContext, Path(id): Path<String>, asked: Request) -> Reply {
+    let service = cx.object::<Service>(&id)?;
+    let integration = service.integrations.iter().min_by_key(|it| &*it.kind != EVENTS_V2);
+    let integration = integration.ok_or_else(|| {
+        Error::invalid(format!("the service `{}` has no integration that takes events", service.name))
+    })?;
+    let key = HeaderValue::from_str(integration.routing_key.as_str())
+        .map_err(|error| Error::internal(error.to_string()))?;
+    let (head, body) = asked.into_parts();
+    let mut event = Request::new(body);
+    *event.method_mut() = Method::POST;
+    *event.uri_mut() = Uri::from_static("/v2/enqueue");
+    *event.headers_mut() = head.headers;
+    event.headers_mut().remove(header::AUTHORIZATION);
+    event.headers_mut().insert("x-routing-key", key);
+    let Ok(answer) = cx.deps().event_routes.clone().oneshot(event).await;
+    Ok(answer)
+}
+
+/// The event for a dry run, with the real routing key in place of a hidden one.
+pub(crate) fn with_real_key(state: &State, event: &serde_json::Value) -> serde_json::Value {
+    let mut event = event.clone();
+    let id = event.get("routing_key").and_then(|key| placeholder_id(key.as_str()?));
+    if let Some(key) = id.and_then(|id| key_of(state, id)) {
+        event["routing_key"] = key.as_str().into();
+    }
+    event
+}

@@ -1,0 +1,147 @@
+//! `/event_rules`, `/services/{id}/event_rules`
+
+use std::time::Duration;
+
+use axum::extract::Path;
+use pd_base::kind::Kind;
+use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::command::Operation;
+use pd_domain::event::Severity;
+use pd_domain::expression::{Condition, Template};
+use pd_domain::format::MOVING_IN;
+use pd_domain::id::PriorityId;
+use pd_domain::rule::{Actions, Rule, RuleRef, RuleScope};
+use pd_domain::service::Service;
+use pd_wire::rest::envelope::Many;
+use pd_wire::rest::event_rule::{EventRule, RuleActions, RuleCounts};
+use pd_wire::rest::reference::ReferenceInput;
+
+use crate::as_code::replaced_fields;
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::{id_of, variant_of};
+use crate::rest::reply;
+use crate::routes::Routes;
+use crate::view::View;
+
+/// Additions of `pd`. `PUT` replaces the list.
+pub(crate) fn routes() -> Routes {
+    Routes::default()
+        .get("/event_rules", Observe, global)
+        .put("/event_rules", Configure, set_global)
+        .get("/services/{id}/event_rules", Observe, of_service)
+        .put("/services/{id}/event_rules", Configure, set_of_service)
+}
+
+async fn global(cx: RequestContext) -> Reply {
+    show(&cx, RuleScope::Global)
+}
+
+async fn set_global(mut cx: RequestContext, Body(Many(rules)): Body<Many<EventRule>>) -> Reply {
+    set(&mut cx, RuleScope::Global, rules, None).await
+}
+
+async fn of_service(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let service = cx.object::<Service>(&id)?.id;
+    show(&cx, RuleScope::Service(service))
+}
+
+async fn set_of_service(
+    mut cx: RequestContext,
+    Path(id): Path<String>,
+    Body(Many(rules)): Body<Many<EventRule>>,
+) -> Reply {
+    let service = cx.object::<Service>(&id)?.id;
+    set(&mut cx, RuleScope::Service(service), rules, Some(&id)).await
+}
+
+async fn set(
+    cx: &mut RequestContext,
+    scope: RuleScope,
+    rules: Vec<EventRule>,
+    subject: Option<&str>,
+) -> Reply {
+    let read = |(index, rule): (usize, EventRule)| rule_of(cx, index, rule);
+    let rules = rules.into_iter().enumerate().map(read).collect::<Result<Vec<_>, _>>()?;
+    cx.submit(Operation::SetRules { scope, rules }, subject).await?;
+    show(cx, scope)
+}
+
+fn show(cx: &RequestContext, scope: RuleScope) -> Reply {
+    let view = cx.view()?;
+    let rules = cx.state.rules.get(&scope).map(|rules| rules.as_slice()).unwrap_or_default();
+    reply::many(rules.iter().map(|rule| show_rule(&view, scope, rule)).collect())
+}
+
+/// With the number of effects that no incident shows.
+fn show_rule(view: &View<'_>, scope: RuleScope, rule: &Rule) -> EventRule {
+    let name = RuleRef { scope, name: rule.name.clone() };
+    let counts = view.state.rule_counts.get(&name).map(|counts| RuleCounts {
+        dropped: counts.dropped,
+        failed: counts.failed,
+        shadowed: counts.shadowed,
+        last_failure: counts.last_failure.as_deref().map(str::to_owned),
+        last_at: Some(counts.last_at.to_iso()),
+    });
+    EventRule {
+        name: rule.name.to_string(),
+        condition: rule.condition.as_ref().map(|condition| condition.source().to_string()),
+        disabled: rule.disabled,
+        stop: rule.stop,
+        shadow: rule.shadow,
+        actions: show_actions(&rule.actions),
+        counts: Some(counts.unwrap_or_default()),
+    }
+}
+
+fn show_actions(actions: &Actions) -> RuleActions {
+    let Actions { drop, suppress, pause, route, severity, priority, set, note } = actions;
+    RuleActions {
+        drop: *drop,
+        suppress: *suppress,
+        pause: pause.map(|pause| pause.as_secs()),
+        route_to: route.map(|service| ReferenceInput::new(Kind::Service, service.to_string())),
+        severity: severity.map(|severity| severity.as_str().to_owned()),
+        priority: priority.map(|priority| ReferenceInput::new(Kind::Priority, priority.to_string())),
+        set: set.iter().map(|(field, it)| (field.as_str().to_owned(), it.source().to_string())).collect(),
+        note: note.as_ref().map(|note| note.source().to_string()),
+    }
+}
+
+pub(crate) fn rule_of(cx: &RequestContext, index: usize, rule: EventRule) -> Result<Rule, Error> {
+    if rule.shadow {
+        cx.require_format(MOVING_IN)?;
+    }
+    let path = format!("event_rules[{index}].actions");
+    Ok(Rule {
+        name: rule.name.trim().into(),
+        condition: rule.condition.as_deref().filter(|text| !text.trim().is_empty()).map(Condition::new),
+        disabled: rule.disabled,
+        stop: rule.stop,
+        shadow: rule.shadow,
+        actions: actions(cx, &path, rule.actions)?,
+    })
+}
+
+fn actions(cx: &RequestContext, path: &str, actions: RuleActions) -> Result<Actions, Error> {
+    let RuleActions { drop, suppress, pause, route_to, severity, priority, set, note } = actions;
+    let priority = priority.map(|it| id_of::<PriorityId>(&format!("{path}.priority"), &it)).transpose()?;
+    if let Some(priority) = priority
+        && cx.view()?.priority(priority).is_none()
+    {
+        return Err(Error::invalid(format!("{path}.priority: no priority with the id {priority}")));
+    }
+    let severity = severity.map(|text| variant_of(&format!("{path}.severity"), &text, Severity::as_str));
+    Ok(Actions {
+        drop,
+        suppress,
+        pause: pause.map(Duration::from_secs),
+        route: route_to.map(|it| id_of(&format!("{path}.route_to"), &it)).transpose()?,
+        severity: severity.transpose()?,
+        priority,
+        set: replaced_fields(&set, "severity has its own action")
+            .map_err(|error| Error::invalid(format!("{path}.set: {error}")))?,
+        note: note.as_deref().map(Template::new),
+    })
+}

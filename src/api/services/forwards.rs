@@ -1,0 +1,83 @@
+//! `/forwards`: an addition of `pd`.
+
+use pd_base::kind::Kind;
+use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::command::Operation;
+use pd_domain::format::MOVING_IN;
+use pd_domain::forward::Forward;
+use pd_domain::forward::queue::BACKLOG_AGE_MAX;
+use pd_domain::id::ObjectId;
+use pd_wire::rest::forward as wire;
+use pd_wire::rest::forward::ForwardSettings;
+use pd_wire::rest::reference::Reference;
+
+use crate::as_code::requested_forward;
+use crate::as_code::text::enum_name;
+use crate::rest::context::RequestContext;
+use crate::rest::error::Error;
+use crate::rest::fields::contains;
+use crate::rest::listing::Filter;
+use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+use crate::routes::Routes;
+use crate::view::View;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default()
+        .get("/forwards", Observe, list::<Forward>)
+        .post("/forwards", Configure, create::<Forward>)
+        .get("/forwards/{id}", Observe, get::<Forward>)
+        .put("/forwards/{id}", Configure, update::<Forward>)
+        .delete("/forwards/{id}", Configure, delete::<Forward>)
+}
+
+impl Resource for Forward {
+    type Shown = wire::Forward;
+    const DELETE: fn(ObjectId) -> Operation = |id| Operation::Delete { kind: Kind::Forward, id };
+
+    fn show(&self, view: &View<'_>) -> Result<wire::Forward, Error> {
+        let url = view
+            .keyring
+            .open(&self.endpoint.key, &self.endpoint.address)
+            .unwrap_or_else(|error| format!("({error})"));
+        let queue = view.state.forward_queues.get(&self.id).cloned().unwrap_or_default();
+        Ok(wire::Forward {
+            head: Reference { html_url: None, ..view.head(self) },
+            name: self.name.to_string(),
+            service: view.reference(self.service),
+            to: enum_name(self.to),
+            url: view.viewer.subscriber_address(self.id, url),
+            waiting: queue.events.len(),
+            sent: queue.status.sent,
+            skipped: queue.status.skipped,
+            problem: problem(view, self),
+        })
+    }
+
+    fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
+        Ok(cx.query.get("query").map(|query| Box::new(move |it: &Self| contains(&it.name, query)) as _))
+    }
+}
+
+pub(crate) fn problem(view: &View<'_>, forward: &Forward) -> Option<String> {
+    let status = &view.state.forward_queues.get(&forward.id)?.status;
+    let skipped = status.last_skipped.as_ref().filter(|(at, _)| view.now.since(*at) < BACKLOG_AGE_MAX);
+    let waiting = status.failure.as_ref().map(|why| format!("events wait: {why}"));
+    waiting.or_else(|| skipped.map(|(at, why)| format!("an event was skipped at {}: {why}", view.time(*at))))
+}
+
+impl Editable for Forward {
+    type Body = ForwardSettings;
+
+    fn edit(cx: &RequestContext, old: Option<&Self>, body: ForwardSettings) -> Result<Operation, Error> {
+        cx.require_format(MOVING_IN)?;
+        let service = cx.state.services.with_name(&body.service).next();
+        let service = service
+            .ok_or_else(|| {
+                Error::invalid(format!("forward.service: no service is called `{}`", body.service))
+            })?
+            .id;
+        let new =
+            requested_forward(&cx.deps().keyring, &*cx.deps().ids, old, &body).map_err(Error::invalid)?;
+        Ok(Operation::Save { id: old.map(|old| old.id), object: Self { service, ..new }.stored() })
+    }
+}

@@ -1,0 +1,135 @@
+//! `/heartbeats`: an addition of `pd`.
+
+use std::time::Duration;
+
+use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::command::Operation;
+use pd_domain::format::MOVING_IN;
+use pd_domain::heartbeat::{Health, Heartbeat, HeartbeatChange, LastPing, NewHeartbeat, PingKind};
+use pd_domain::id::{HeartbeatId, ServiceId};
+use pd_domain::service::RoutingKey;
+use pd_wire::rest::heartbeat as wire;
+use pd_wire::rest::heartbeat::HeartbeatUpdate;
+use pd_wire::rest::reference::Reference;
+
+use crate::as_code::cron_of;
+use crate::rest::context::RequestContext;
+use crate::rest::error::Error;
+use crate::rest::fields::{contains, id_of, timeout};
+use crate::rest::listing::Filter;
+use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+use crate::routes::Routes;
+use crate::view::View;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default()
+        .get("/heartbeats", Observe, list::<Heartbeat>)
+        .post("/heartbeats", Configure, create::<Heartbeat>)
+        .get("/heartbeats/{id}", Observe, get::<Heartbeat>)
+        .put("/heartbeats/{id}", Configure, update::<Heartbeat>)
+        .delete("/heartbeats/{id}", Configure, delete::<Heartbeat>)
+}
+
+impl Resource for Heartbeat {
+    type Shown = wire::Heartbeat;
+    const DELETE: fn(HeartbeatId) -> Operation = |id| Operation::DeleteHeartbeat { id };
+
+    fn show(&self, view: &View<'_>) -> Result<wire::Heartbeat, Error> {
+        let beat = &self.beat;
+        Ok(wire::Heartbeat {
+            head: Reference { html_url: None, ..view.head(self) },
+            name: self.name.to_string(),
+            service: view.reference(self.service),
+            key: self.key.to_string(),
+            url: view.links.api("heartbeat", self.key),
+            period: self.period.as_secs(),
+            cron: self.cron.as_ref().map(|it| it.expression.to_string()),
+            time_zone: self.cron.as_ref().map(|it| it.time_zone.to_string()),
+            grace: self.grace.as_secs(),
+            max_runtime: self.max_runtime.map(|runtime| runtime.as_secs()),
+            paused: self.paused,
+            created_at: self.created_at.to_iso(),
+            status: status(self).to_owned(),
+            last_ping: beat.last.as_ref().map(last_ping),
+            due_at: beat.due_at.map(|at| at.to_iso()),
+            started_at: beat.started_at.map(|at| at.to_iso()),
+            took: beat.took.map(|took| took.as_secs_f64()),
+        })
+    }
+
+    fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
+        let services: Vec<ServiceId> = cx.query.parse_all("service_ids", "the id of a service")?;
+        let query = cx.query.get("query").unwrap_or("");
+        Ok(Some(Box::new(move |heartbeat| {
+            (services.is_empty() || services.contains(&heartbeat.service)) && contains(&heartbeat.name, query)
+        })))
+    }
+}
+
+impl Editable for Heartbeat {
+    type Body = HeartbeatUpdate;
+
+    fn edit(cx: &RequestContext, old: Option<&Self>, body: HeartbeatUpdate) -> Result<Operation, Error> {
+        let service = body.service.map(|it| id_of::<ServiceId>("heartbeat.service", &it)).transpose()?;
+        let known = old.and_then(|old| old.cron.as_ref()).filter(|_| body.period.is_none());
+        let cron = cron_of(
+            body.cron.as_deref().or(known.map(|it| &*it.expression)),
+            body.time_zone.as_deref().or(known.map(|it| &*it.time_zone)),
+        )
+        .map_err(Error::invalid)?;
+        if cron.is_some() {
+            cx.require_format(MOVING_IN)?;
+        }
+        let fields = HeartbeatChange {
+            cron,
+            name: body.name.map(|name| name.trim().into()),
+            period: body.period.map(Duration::from_secs),
+            grace: body.grace.map(Duration::from_secs),
+            max_runtime: timeout(body.max_runtime),
+            paused: body.paused,
+        };
+        match (old, service) {
+            (Some(old), service) if service.is_none_or(|service| service == old.service) => {
+                Ok(Operation::UpdateHeartbeat { id: old.id, change: Box::new(fields) })
+            }
+            (Some(_), _) => Err(Error::invalid(
+                "heartbeat.service: the service cannot be changed; create another heartbeat",
+            )),
+            (None, Some(service)) => {
+                let mut random = [0; 16];
+                cx.deps().ids.fill(&mut random);
+                let new = NewHeartbeat { key: RoutingKey::from_random(random), service, fields };
+                Ok(Operation::CreateHeartbeat(Box::new(new)))
+            }
+            (None, None) => Err(Error::invalid(
+                "heartbeat.service: missing; name the service whose incident a missed heartbeat opens",
+            )),
+        }
+    }
+}
+
+fn status(heartbeat: &Heartbeat) -> &'static str {
+    match (heartbeat.paused, heartbeat.beat.health, heartbeat.beat.started_at) {
+        (true, _, _) => "paused",
+        (false, Health::Missed, _) => "missed",
+        (false, Health::Failed, None) => "failed",
+        (false, Health::New | Health::Up | Health::Failed, Some(_)) => "running",
+        (false, Health::Up, None) => "up",
+        (false, Health::New, None) => "new",
+    }
+}
+
+fn last_ping(ping: &LastPing) -> wire::LastPing {
+    let (kind, exit_status) = match ping.kind {
+        PingKind::Success => ("success", None),
+        PingKind::Start => ("start", None),
+        PingKind::Fail => ("fail", None),
+        PingKind::Exit(status) => ("exit", Some(status)),
+    };
+    wire::LastPing {
+        at: ping.at.to_iso(),
+        kind: kind.to_owned(),
+        exit_status,
+        detail: ping.detail.as_deref().map(str::to_owned),
+    }
+}

@@ -1,0 +1,153 @@
+//! `/services/{id}/integrations`
+
+use std::sync::Arc;
+
+use axum::extract::Path;
+use pd_base::integration::IntegrationKind;
+use pd_base::integration::settings::Settings;
+use pd_base::kind::EVENTS_V2;
+use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::command::{NewIntegration, Operation};
+use pd_domain::format;
+use pd_domain::id::IntegrationId;
+use pd_domain::service::{Integration, IntegrationSetup, RoutingKey, Service};
+use pd_senders::instructions::instructions;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::integration as wire;
+use pd_wire::rest::integration::IntegrationUpdate;
+
+use crate::as_code::checked_setup;
+use crate::rest::body::{Bare, Body};
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::{id_in_path, id_of};
+use crate::rest::reply;
+use crate::routes::Routes;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default()
+        .get("/services/{id}/integrations", Observe, list)
+        .post("/services/{id}/integrations", Configure, create)
+        .get("/services/{id}/integrations/{integration_id}", Observe, get)
+        .get("/services/{id}/integrations/{integration_id}/instructions", Configure, get_instructions)
+        .put("/services/{id}/integrations/{integration_id}", Configure, update)
+        .delete("/services/{id}/integrations/{integration_id}", Configure, delete)
+}
+
+/// An addition of `pd`.
+async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let service = cx.object::<Service>(&id)?;
+    let view = cx.view()?;
+    reply::many(service.integrations.iter().map(|it| view.integration(&service, it)).collect())
+}
+
+async fn get(cx: RequestContext, Path((id, integration_id)): Path<(String, String)>) -> Reply {
+    reply::one(show(&cx, &id, &integration_id)?)
+}
+
+/// An addition of `pd`.
+async fn get_instructions(cx: RequestContext, Path((id, integration_id)): Path<(String, String)>) -> Reply {
+    let (_, it) = find(&cx, &id, &integration_id)?;
+    let address = it.mail_address().unwrap_or_default();
+    reply::one(wire::Instructions {
+        text: instructions(it.sender(), &cx.links.called(""), it.routing_key.as_str(), &address),
+    })
+}
+
+async fn create(
+    mut cx: RequestContext,
+    Path(id): Path<String>,
+    Body(One(mut new)): Body<One<IntegrationUpdate>>,
+) -> Reply {
+    let (service, kind) = (cx.object::<Service>(&id)?, kind(new.kind)?);
+    match IntegrationKind::of_type(&kind) {
+        IntegrationKind::Email => {
+            _ = new.settings.integration_email.get_or_insert_with(|| new_address(&cx, &service))
+        }
+        // Older processes would not share its dedup keys.
+        IntegrationKind::Opsgenie => cx.require_format(format::SENDERS)?,
+        _ => {}
+    }
+    let key = new.key.map(|key| key.trim().replace('-', "").parse::<RoutingKey>()).transpose();
+    let key = key.map_err(|_| {
+        Error::invalid("integration.key: expected 32 letters and digits; hyphens do not count")
+    })?;
+    let service = service.id;
+    let integration = Box::new(NewIntegration {
+        name: new.name.filter(|name| !name.is_empty()).unwrap_or_else(|| kind.clone()).into(),
+        kind: kind.into(),
+        routing_key: key.unwrap_or_else(|| RoutingKey::from_random(cx.deps().ids.key())),
+        setup: setup(&cx, new.settings, &Settings::default(), new.secret)?,
+        vendor: new.vendor.map(|vendor| id_of("integration.vendor", &vendor)).transpose()?,
+    });
+    let made = cx
+        .submit_new(Operation::CreateIntegration { service, integration }, Some(&id), "integration")
+        .await?;
+    reply::created(show(&cx, &id, made.as_str())?)
+}
+
+async fn update(
+    mut cx: RequestContext,
+    Path((id, integration_id)): Path<(String, String)>,
+    Bare(Body(One(update))): Bare<IntegrationUpdate>,
+) -> Reply {
+    let (service, integration) = find(&cx, &id, &integration_id)?;
+    let ask = Operation::UpdateIntegration {
+        service: service.id,
+        id: integration.id,
+        name: update.name.map(Into::into),
+        setup: setup(&cx, update.settings, &integration.settings, update.secret)?,
+    };
+    cx.submit(ask, Some(&integration_id)).await?;
+    reply::one(show(&cx, &id, &integration_id)?)
+}
+
+async fn delete(mut cx: RequestContext, Path((id, integration_id)): Path<(String, String)>) -> Reply {
+    let (service, integration) = find(&cx, &id, &integration_id)?;
+    let ask = Operation::DeleteIntegration { service: service.id, id: integration.id };
+    cx.submit(ask, Some(&integration_id)).await?;
+    reply::no_content()
+}
+
+fn setup(
+    cx: &RequestContext,
+    given: Settings,
+    old: &Settings,
+    secret: Option<String>,
+) -> Result<IntegrationSetup, Error> {
+    let settings = Some(given.or(old.clone())).filter(|new| new != old);
+    checked_setup(&cx.state, &cx.deps().keyring, &*cx.deps().ids, settings, secret.as_deref())
+        .map_err(|error| Error::invalid(format!("integration.{error}")))
+}
+
+/// With a part that cannot be guessed: whoever knows the address can page.
+fn new_address(cx: &RequestContext, service: &Service) -> String {
+    let name: String = service.name.chars().filter(char::is_ascii_alphanumeric).take(30).collect();
+    let domain =
+        cx.deps().settings.public_url.as_ref().and_then(|url| url.domain()).unwrap_or("pd.localhost");
+    let name = if name.is_empty() { "service".to_owned() } else { name.to_lowercase() };
+    format!("{name}-{}@{domain}", &RoutingKey::from_random(cx.deps().ids.key()).as_str()[..10])
+}
+
+fn find(cx: &RequestContext, service_id: &str, id: &str) -> Result<(Arc<Service>, Integration), Error> {
+    let service = cx.object::<Service>(service_id)?;
+    let key: IntegrationId = id_in_path("integration", id)?;
+    let integration = service.integration(key).cloned();
+    Ok((service, integration.ok_or_else(|| Error::unknown_id("integration", id))?))
+}
+
+fn show(cx: &RequestContext, service_id: &str, id: &str) -> Result<wire::Integration, Error> {
+    let (service, integration) = find(cx, service_id, id)?;
+    Ok(cx.view()?.integration(&service, &integration))
+}
+
+fn kind(kind: Option<String>) -> Result<String, Error> {
+    let kind = kind.unwrap_or_else(|| EVENTS_V2.to_owned());
+    let kind = kind.strip_suffix("_reference").unwrap_or(&kind).to_owned();
+    match kind.as_str() {
+        other if other.ends_with("_inbound_integration") && other.len() <= 100 => Ok(kind),
+        other => Err(Error::invalid(format!(
+            "integration.type: `{other}` is not the type of an integration; expected {EVENTS_V2} or the like"
+        ))),
+    }
+}

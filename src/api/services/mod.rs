@@ -1,0 +1,137 @@
+//! `/services`
+
+pub(crate) mod change_events;
+pub(crate) mod enqueue;
+pub(crate) mod event_rules;
+pub(crate) mod forwards;
+pub(crate) mod grouping;
+pub(crate) mod heartbeats;
+pub(crate) mod hours;
+pub(crate) mod integrations;
+pub(crate) mod maintenance_windows;
+pub(crate) mod route_trial;
+pub(crate) mod rule_text;
+pub(crate) mod rule_trial;
+pub(crate) mod senders;
+pub(crate) mod simulate;
+pub(crate) mod webhooks;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pd_base::time::Timestamp;
+use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::command::{Operation, ServiceChange};
+use pd_domain::id::ServiceId;
+use pd_domain::incidents::state::State;
+use pd_domain::service::Service;
+use pd_wire::rest::service as wire;
+use pd_wire::rest::service::ServiceUpdate;
+
+use super::routes::Routes;
+use super::view::View;
+use crate::on_call::teams::TeamFilter;
+use crate::rest::context::RequestContext;
+use crate::rest::error::Error;
+use crate::rest::fields::{contains, id_of, timeout};
+use crate::rest::listing::{Filter, Order};
+use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+
+pub(super) fn routes() -> Routes {
+    Routes::default()
+        .get("/services", Observe, list::<Service>)
+        .post("/services", Configure, create::<Service>)
+        .get("/services/{id}", Observe, get::<Service>)
+        .put("/services/{id}", Configure, update::<Service>)
+        .delete("/services/{id}", Configure, delete::<Service>)
+}
+
+impl Resource for Service {
+    type Shown = wire::Service;
+    const ORDER: Order = Order::Age;
+    const SORTABLE: bool = true;
+    const DELETE: fn(ServiceId) -> Operation = |id| Operation::DeleteService { id };
+
+    fn show(&self, view: &View<'_>) -> Result<wire::Service, Error> {
+        Ok(view.service(self))
+    }
+
+    /// When the latest incident was opened. Left out if the archive fails, rather than failing the request.
+    async fn add_archived(cx: &RequestContext, services: &mut [wire::Service]) {
+        let ids = services.iter().filter_map(|service| service.head.id.parse().ok());
+        let (mut last, missing) = last_incidents(&cx.state, ids.collect());
+        if !missing.is_empty() {
+            let missing: Vec<ServiceId> = missing.into_iter().collect();
+            last.extend(cx.deps().archive.latest(&missing).await.unwrap_or_default());
+        }
+        for service in services {
+            let at = service.head.id.parse::<ServiceId>().ok().and_then(|id| last.get(&id));
+            service.last_incident_timestamp = at.map(|at| at.to_iso());
+        }
+    }
+
+    fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
+        let query = cx.query.get("query").unwrap_or("");
+        let name = cx.query.get("name");
+        let teams = TeamFilter::parse(&cx.query, &cx.state)?;
+        Ok(Some(Box::new(move |service| {
+            teams.matches(service.escalation_policy)
+                && contains(&service.name, query)
+                && name.is_none_or(|name| service.name.eq_ignore_ascii_case(name))
+        })))
+    }
+}
+
+impl Editable for Service {
+    type Body = ServiceUpdate;
+
+    fn edit(_: &RequestContext, old: Option<&Self>, body: ServiceUpdate) -> Result<Operation, Error> {
+        let change = Box::new(ServiceChange {
+            name: body.name.map(Into::into),
+            description: body.description.map(|text| text.map(Into::into)),
+            disabled: body.status.map(|status| status == "disabled"),
+            escalation_policy: body
+                .escalation_policy
+                .map(|policy| id_of("service.escalation_policy", &policy))
+                .transpose()?,
+            urgency_rule: body.incident_urgency_rule.map(hours::urgency_rule).transpose()?,
+            acknowledgement_timeout: timeout(body.acknowledgement_timeout),
+            auto_resolve_timeout: timeout(body.auto_resolve_timeout),
+            reminder_interval: timeout(body.reminder_interval),
+            hand_over: body.hand_over_acknowledged,
+            reopen_within: timeout(body.reopen_within),
+            support_hours: match body.support_hours {
+                None => None,
+                Some(None) => Some(None),
+                Some(Some(hours)) => Some(Some(hours::support_hours(hours)?)),
+            },
+            scheduled_actions: body
+                .scheduled_actions
+                .map(|actions| hours::scheduled_actions(actions.unwrap_or_default()))
+                .transpose()?,
+            grouping: body.alert_grouping_parameters.map(grouping::parse).transpose()?,
+            auto_pause: body.auto_pause_notifications_parameters.map(grouping::parse_pause).transpose()?,
+        });
+        Ok(match old {
+            Some(old) => Operation::UpdateService { id: old.id, change },
+            None => Operation::CreateService(change),
+        })
+    }
+}
+
+/// When the latest incident of each service was opened, and the services that have none in the state.
+pub(super) fn last_incidents(
+    state: &State,
+    mut missing: BTreeSet<ServiceId>,
+) -> (BTreeMap<ServiceId, Timestamp>, BTreeSet<ServiceId>) {
+    let mut last = BTreeMap::new();
+    // Newest first, in one pass for all services.
+    for incident in state.incidents.values().rev() {
+        if missing.is_empty() {
+            break;
+        }
+        if missing.remove(&incident.service) {
+            last.insert(incident.service, incident.created_at);
+        }
+    }
+    (last, missing)
+}

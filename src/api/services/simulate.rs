@@ -1,0 +1,100 @@
+//! `POST /simulate`: who would be paged for an event, when and how; nothing is stored and nobody is paged.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_domain::access::Access::Observe;
+use pd_domain::analysis::simulation::{SimulatedMessage, SimulatedStep, Simulation, simulate_while as run};
+use pd_wire::rest::analysis as wire;
+
+use super::enqueue::with_real_key;
+use super::route_trial;
+use crate::on_call::analysis_text;
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
+use crate::routes::Routes;
+use crate::view::View;
+
+/// How far in the future the event may be.
+const AHEAD_MAX: Duration = Duration::from_secs(26 * 7 * 24 * 60 * 60);
+/// How long one simulation may take.
+const TIME_MAX: Duration = Duration::from_secs(5);
+/// Maximum number of planned steps in the answer.
+const PLAN_MAX: usize = 2_000;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().post("/simulate", Observe, simulate)
+}
+
+async fn simulate(cx: RequestContext, Body(asked): Body<wire::Simulate>) -> Reply {
+    let now = cx.deps().clock.now();
+    let at = asked.at.as_deref().map(|text| time(text, now)).transpose()?.unwrap_or(now);
+    let event = route_trial::parse_event(&with_real_key(&cx.state, &asked.event), at)?;
+    let Some(by) = cx.state.routing_keys.get(&event.routing_key).copied() else {
+        return Err(Error::invalid("event.routing_key: Invalid routing key"));
+    };
+    let began = cx.deps().clock.monotonic();
+    let in_time = || cx.deps().clock.monotonic().saturating_sub(began) <= TIME_MAX;
+    let notify = Arc::clone(&cx.deps().notify.borrow());
+    let found = run((&cx.state, &notify), &event, now, &cx.deps().settings.channels, &in_time)
+        .map_err(|error| Error::invalid(format!("at: {error}")))?;
+    let route = route_trial::predicted_route(&cx, &found.before, &event, &found.dry_run, by)?;
+    let view = View { state: &found.after, ..cx.view()? };
+    let (end, end_summary) = analysis_text::end(found.end, found.number.is_some());
+    reply::one(wire::Simulation {
+        at: at.to_iso(),
+        route,
+        plan: found.plan.iter().take(PLAN_MAX).map(|it| planned(&view, &found, it, at)).collect(),
+        more: found.plan.len().saturating_sub(PLAN_MAX),
+        end: end.to_owned(),
+        end_summary,
+    })
+}
+
+fn time(text: &str, now: Timestamp) -> Result<Timestamp, Error> {
+    let wrong = "expected a time in ISO 8601 such as 2026-01-05T07:00:00Z";
+    let at = Timestamp::parse(text).ok_or_else(|| Error::invalid(format!("at: {wrong}, not `{text}`")))?;
+    // The client's present is slightly in the past here.
+    let at = if now.since(at) <= Duration::from_secs(60) { at.max(now) } else { at };
+    if at < now {
+        return Err(Error::invalid("at: in the past; the timelines of incidents show what happened then"));
+    }
+    if at.since(now) > AHEAD_MAX {
+        return Err(Error::invalid("at: more than 26 weeks ahead"));
+    }
+    Ok(at)
+}
+
+fn planned(view: &View<'_>, found: &Simulation, planned: &SimulatedStep, began: Timestamp) -> wire::Planned {
+    let (kind, at, summary, message) = match planned {
+        SimulatedStep::Entry(entry) => {
+            let incident = found.number.and_then(|number| found.after.incidents.get(&number));
+            let words = incident.map_or_else(String::new, |incident| view.entry_text(incident, entry));
+            ("entry", entry.at, words, None)
+        }
+        SimulatedStep::Message(it) => {
+            ("message", it.at, analysis_text::message(view, it), Some(message(view, it)))
+        }
+    };
+    let after_seconds = at.since(began).as_secs();
+    wire::Planned { kind: kind.to_owned(), at: at.to_iso(), after_seconds, summary, message }
+}
+
+fn message(view: &View<'_>, message: &SimulatedMessage) -> wire::PlannedMessage {
+    let collection = format!("users/{}/contact_methods", message.user);
+    let user = view.state.users.get(&message.user);
+    let label = user.and_then(|user| user.contact_method(message.contact_method)).map(|it| &*it.label);
+    let kind = message.channel.spec().contact_type;
+    wire::PlannedMessage {
+        user: view.reference(message.user),
+        channel: message.channel.log_name().to_owned(),
+        contact_method: view.nested_reference(kind, &collection, message.contact_method, label),
+        level: message.level.map(|(level, _)| level),
+        round: message.level.map(|(_, round)| round.saturating_add(1)),
+        rule_delay_seconds: message.rule.map(|delay| delay.as_secs()),
+        sent: message.sent,
+    }
+}

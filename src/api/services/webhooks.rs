@@ -1,0 +1,194 @@
+//! `/webhook_subscriptions`.
+
+use axum::extract::Path;
+use axum::response::IntoResponse as _;
+use http::StatusCode;
+use pd_base::kind::Kind;
+use pd_channels::check_address;
+use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::channel::Channel;
+use pd_domain::command::Operation;
+use pd_domain::id::ObjectId;
+use pd_domain::incidents::state::StoredObject;
+use pd_domain::privacy::placeholder_id;
+use pd_domain::subscriber::Endpoint;
+use pd_domain::webhook::{Scope, WebhookSubscription};
+use pd_pipeline::keyring::endpoint::EndpointChange;
+use pd_pipeline::keyring::hex;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::reference::Reference;
+use pd_wire::webhook as wire;
+use pd_wire::webhook::{Subscription, SubscriptionUpdate};
+
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::contains;
+use crate::rest::listing::{Filter, Order};
+use crate::rest::reply;
+use crate::rest::resource::{Editable, Resource, delete, get, list, update};
+use crate::routes::Routes;
+use crate::view::View;
+
+/// Shown instead of the value of a header. Sent back, it leaves the value unchanged.
+const REDACTED: &str = "-- redacted --";
+
+pub(crate) fn routes() -> Routes {
+    Routes::default()
+        .get("/webhook_subscriptions", Observe, list::<WebhookSubscription>)
+        .post("/webhook_subscriptions", Configure, create)
+        .get("/webhook_subscriptions/{id}", Observe, get::<WebhookSubscription>)
+        .put("/webhook_subscriptions/{id}", Configure, update::<WebhookSubscription>)
+        .delete("/webhook_subscriptions/{id}", Configure, delete::<WebhookSubscription>)
+        .post("/webhook_subscriptions/{id}/enable", Configure, enable)
+        .post("/webhook_subscriptions/{id}/ping", Configure, ping)
+}
+
+impl Resource for WebhookSubscription {
+    type Shown = Subscription;
+    const ORDER: Order = Order::Age;
+    const DELETE: fn(ObjectId) -> Operation = |id| Operation::Delete { kind: Kind::Webhook, id };
+
+    fn show(&self, view: &View<'_>) -> Result<Subscription, Error> {
+        let endpoint = &self.endpoint;
+        let url = view.keyring.open(&endpoint.key, &endpoint.address);
+        let header = |name: &str| wire::Header { name: name.to_owned(), value: REDACTED.to_owned() };
+        let (kind, id) = match self.scope {
+            Scope::Account => ("account", None),
+            Scope::Service(id) => ("service", Some(id.to_string())),
+            Scope::Team(id) => ("team", Some(id.to_string())),
+        };
+        Ok(Subscription {
+            head: Reference { html_url: None, ..view.head(self) },
+            active: endpoint.active,
+            description: self.description.to_string(),
+            delivery_method: wire::DeliveryMethod {
+                id: self.id.to_string(),
+                kind: "http_delivery_method".to_owned(),
+                url: view
+                    .viewer
+                    .subscriber_address(self.id, url.unwrap_or_else(|error| format!("({error})"))),
+                custom_headers: endpoint.headers.iter().map(|(name, _)| header(name)).collect(),
+                secret: None,
+                temporarily_disabled: endpoint.is_disabled(view.now),
+            },
+            events: self.events.iter().map(ToString::to_string).collect(),
+            filter: wire::Filter { kind: format!("{kind}_reference"), id },
+        })
+    }
+
+    fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
+        let query = cx.query.get("query").unwrap_or("");
+        let scope = match cx.query.get("filter_type") {
+            Some(kind) => Some(scope("filter", kind, cx.query.get("filter_id"))?),
+            None => None,
+        };
+        Ok(Some(Box::new(move |it| {
+            scope.is_none_or(|scope| it.scope == scope) && contains(&it.description, query)
+        })))
+    }
+}
+
+impl Editable for WebhookSubscription {
+    type Body = SubscriptionUpdate;
+
+    fn edit(cx: &RequestContext, old: Option<&Self>, body: SubscriptionUpdate) -> Result<Operation, Error> {
+        let method = body.delivery_method.unwrap_or_default();
+        let url = method.url.filter(|url| placeholder_id(url).is_none());
+        let url = url.map(|url| check_address(Channel::Subscription, &url, None)).transpose();
+        let url = url.map_err(|refused| Error::invalid(format!("delivery_method.url: {refused}")))?;
+        let header =
+            |it: wire::Header| (it.name, Some(it.value).filter(|it| !it.is_empty() && it != REDACTED));
+        let change = EndpointChange {
+            address: url.map(|url| url.address),
+            headers: method.custom_headers.map(|headers| headers.into_iter().map(header).collect()),
+            secret: method.secret,
+            active: body.active,
+        };
+        let endpoint = cx.deps().keyring.endpoint(old.map(|old| &old.endpoint), change, &*cx.deps().ids);
+        let endpoint = endpoint.map_err(|error| Error::invalid(format!("delivery_method.{error}")))?;
+        let scope = match (body.filter, old) {
+            (Some(filter), _) => scope("filter", &filter.kind, filter.id.as_deref())?,
+            (None, Some(old)) => old.scope,
+            (None, None) => return Err(Error::invalid("filter: missing; choose whose events are sent")),
+        };
+        let events = match (body.events, old) {
+            (Some(events), _) => events.into_iter().map(Into::into).collect(),
+            (None, Some(old)) => old.events.clone(),
+            (None, None) => Self::all_events(),
+        };
+        let description = body.description.map(|text| text.trim().into());
+        let new = Self {
+            id: old.map_or(ObjectId::FIRST, |old| old.id),
+            description: description.or_else(|| Some(old?.description.clone())).unwrap_or_default(),
+            events,
+            scope,
+            endpoint,
+            created_at: cx.deps().clock.now(),
+        };
+        Ok(save(new, old.map(|old| old.id)))
+    }
+}
+
+fn save(subscription: WebhookSubscription, id: Option<ObjectId>) -> Operation {
+    Operation::Save { id, object: Box::new(StoredObject::Webhook(subscription)) }
+}
+
+/// `path` is the field's name in errors.
+fn scope(path: &str, kind: &str, id: Option<&str>) -> Result<Scope, Error> {
+    let id = || {
+        let id = id.ok_or_else(|| Error::invalid(format!("{path}: the id is missing")))?;
+        id.parse::<ObjectId>().map_err(|error| Error::invalid(format!("{path}: {error}")))
+    };
+    Ok(match kind.strip_suffix("_reference").unwrap_or(kind) {
+        "account" => Scope::Account,
+        "service" => Scope::Service(id()?.into()),
+        "team" => Scope::Team(id()?.into()),
+        _ => {
+            let known = "account_reference, service_reference, team_reference";
+            return Err(Error::invalid(format!("{path}: `{kind}` is not one of {known}")));
+        }
+    })
+}
+
+/// The only answer that has the secret.
+async fn create(mut cx: RequestContext, Body(One(mut new)): Body<One<SubscriptionUpdate>>) -> Reply {
+    let method = new.delivery_method.get_or_insert_default();
+    if method.secret.is_none() {
+        let mut random = [0; 32];
+        cx.deps().ids.fill(&mut random);
+        method.secret = Some(hex(&random));
+    }
+    let operation = WebhookSubscription::edit(&cx, None, new)?;
+    let id = cx.submit_new(operation, None, Kind::Webhook.names().label).await?;
+    let made = cx.object::<WebhookSubscription>(id.as_str())?;
+    let mut shown = made.show(&cx.view()?)?;
+    // A repeated request gets the secret of the first.
+    let secret = made.endpoint.secret.as_ref();
+    shown.delivery_method.secret =
+        secret.and_then(|secret| cx.deps().keyring.open(&made.endpoint.key, secret).ok());
+    reply::created(shown)
+}
+
+async fn enable(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+    change(&mut cx, &id, |old| Endpoint { active: true, failures: 0, disabled_until: None, ..old }).await?;
+    reply::one(cx.object::<WebhookSubscription>(&id)?.show(&cx.view()?)?)
+}
+
+/// Sends a test message.
+async fn ping(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+    change(&mut cx, &id, Endpoint::pinged).await?;
+    Ok(StatusCode::ACCEPTED.into_response())
+}
+
+async fn change(
+    cx: &mut RequestContext,
+    id: &str,
+    change: impl FnOnce(Endpoint) -> Endpoint,
+) -> Result<(), Error> {
+    let old = cx.object::<WebhookSubscription>(id)?;
+    let endpoint = change(old.endpoint.clone());
+    let new = WebhookSubscription { endpoint, ..(*old).clone() };
+    cx.submit(save(new, Some(old.id)), Some(id)).await?;
+    Ok(())
+}

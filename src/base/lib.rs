@@ -1,0 +1,21 @@
+//! What all other crates share: time, randomness, text, addresses, files, and the reading of configuration.
+//!
+//! It knows no incidents, no stores and no HTTP.
+
+pub mod address;
+pub mod backoff;
+pub mod clock;
+pub mod config;
+pub mod details;
+pub mod disk;
+pub mod encoding;
+pub mod fields;
+pub mod ids;
+pub mod integration;
+pub mod kind;
+pub mod latency_window;
+pub mod lockfile;
+pub mod mutants;
+pub mod mutex;
+pub mod time;
+pub mod zone;

@@ -1,0 +1,131 @@
+//! What providers pass on from people who got messages: answers, and reports that messages did not arrive. And messages that
+//! ring until somebody answers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use http::HeaderMap;
+use pd_domain::answer::Choice;
+use pd_domain::channel::Channel;
+
+/// A request of a provider.
+#[derive(Clone, Copy, Debug)]
+pub struct Callback<'a> {
+    /// As the provider called it, with its query: signatures cover it.
+    pub url: &'a str,
+    pub headers: &'a HeaderMap,
+    pub body: &'a [u8],
+}
+
+/// What a provider passes on.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Received {
+    /// Somebody wrote back.
+    Text {
+        /// The provider's id of it, so that a repetition does nothing.
+        id: String,
+        channel: Channel,
+        /// The address of whoever wrote, as contact methods have it.
+        from: String,
+        text: String,
+    },
+    /// Somebody pressed a key or a button.
+    Choice {
+        id: String,
+        /// That of the message.
+        token: String,
+        choice: Choice,
+    },
+    /// Somebody wants to know how things stand.
+    Question {
+        /// That of the message.
+        token: String,
+    },
+    /// A message did not arrive after all.
+    Undelivered {
+        /// That of the message.
+        token: String,
+        /// The provider's id of the message, as in its outcome.
+        receipt: String,
+        reason: String,
+    },
+}
+
+/// Why a callback is refused.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum CallbackError {
+    /// It does not prove that it comes from the provider.
+    Forged,
+    /// It cannot be understood.
+    Invalid(String),
+}
+
+/// The answer to a provider's request.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct CallbackResponse {
+    pub content_type: &'static str,
+    pub body: String,
+}
+
+/// A provider that calls `pd` at `/answers/NAME`.
+pub trait Callbacks: Send + Sync + 'static {
+    fn name(&self) -> &'static str;
+
+    /// Checks the signature, and reads what came.
+    ///
+    /// # Errors
+    /// It is refused.
+    fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError>;
+
+    /// `said` has a text for whoever answered, for each answer: how things stand now.
+    fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse;
+}
+
+/// A provider that can be asked for answers, so that `pd` needs no public address.
+#[async_trait]
+pub trait Polled: Send + Sync + 'static {
+    /// Waits for the next answers, at most a minute. It pauses by itself after an error.
+    async fn next(&self) -> Vec<Received>;
+
+    /// Tells whoever answered how things stand now. Not repeated if it fails.
+    async fn respond(&self, to: &Received, said: &str);
+
+    /// `None`: its messages do not ring until somebody confirms them.
+    fn rings(&self) -> Option<&dyn Rings> {
+        None
+    }
+}
+
+/// A message that its recipient can still confirm.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RingingMessage {
+    /// As in its outcome.
+    pub receipt: Arc<str>,
+    /// For the answer that a confirmation is.
+    pub token: String,
+}
+
+/// Messages that shall stop.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Silence {
+    /// The one with this receipt.
+    Message(Arc<str>),
+    /// All about the incident with this `Q` id: one of them has no receipt, because its outcome is unknown.
+    Incident(String),
+}
+
+/// A provider whose messages ring until somebody confirms or cancels them.
+#[async_trait]
+pub trait Rings: Send + Sync {
+    fn channel(&self) -> Channel;
+
+    /// How long a message rings at most.
+    fn duration(&self) -> Duration;
+
+    /// Replaces the messages for which [`Polled::next`] waits. So many processes do the same.
+    fn watch(&self, ringing: Vec<RingingMessage>, processes: u32);
+
+    /// Returns whether the provider has confirmed it. It can be repeated.
+    async fn silence(&self, what: &Silence) -> bool;
+}

@@ -1,0 +1,61 @@
+//! What readers of a message can choose with one tap.
+
+use pd_domain::purpose::Purpose;
+use pd_pipeline::notify::transport::Message;
+
+/// A button.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Button {
+    pub(super) label: &'static str,
+    /// As the page for answers calls it; `Choice::parse` reads it, too.
+    pub(super) choice: &'static str,
+}
+
+const ACKNOWLEDGE: Button = Button { label: "Acknowledge", choice: "acknowledge" };
+const ESCALATE: Button = Button { label: "Escalate", choice: "escalate" };
+const RESOLVE: Button = Button { label: "Resolve", choice: "resolve" };
+const SNOOZE: Button = Button { label: "Snooze 1 h", choice: "snooze" };
+const CONFIRM: Button = Button { label: "It reached me", choice: "acknowledge" };
+const JOIN: Button = Button { label: "Join", choice: "join" };
+const DECLINE: Button = Button { label: "Decline", choice: "decline" };
+
+/// The buttons of a message, the most likely first.
+pub(super) fn buttons(message: &Message) -> &'static [Button] {
+    if message.is_shift_test {
+        return &[CONFIRM];
+    }
+    message.about.first().map_or(&[], |about| buttons_for(about.purpose))
+}
+
+/// Those for one incident.
+pub(super) fn buttons_for(purpose: Purpose) -> &'static [Button] {
+    match purpose {
+        Purpose::Triggered
+        | Purpose::Escalated
+        | Purpose::Unacknowledged
+        | Purpose::Reassigned
+        | Purpose::Reopened => &[ACKNOWLEDGE, ESCALATE, RESOLVE, SNOOZE],
+        Purpose::Reminder => &[RESOLVE, SNOOZE],
+        Purpose::Responder => &[JOIN, DECLINE],
+        Purpose::StatusUpdate { .. }
+        | Purpose::Event(_)
+        | Purpose::Ping
+        | Purpose::StatusChange
+        | Purpose::Post
+        | Purpose::Shift(_) => &[],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pd_domain::answer::Choice;
+
+    use super::*;
+
+    #[test]
+    fn each_choice_is_understood() {
+        for button in [ACKNOWLEDGE, ESCALATE, RESOLVE, SNOOZE, JOIN, DECLINE] {
+            assert!(Choice::parse(button.choice).is_some(), "{button:?}");
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! Two typical messages in each form: a database's critical alarm, and a group of Alertmanager.
+
+use std::sync::Arc;
+
+use pd_pipeline::notify::fixture;
+use serde_json::{Value, json};
+
+use super::*;
+
+/// A message about one incident, whose alert's latest event is this one.
+pub(crate) fn message(title: &str, event: &Value) -> Message {
+    let mut about = fixture::about(7, title);
+    about.events = vec![StoredEvent {
+        address: about.incident.alerts[0].latest,
+        accepted_at: about.incident.created_at,
+        body: event.to_string().into(),
+    }];
+    Message { about: vec![about], ..fixture::message() }
+}
+
+pub(crate) fn database() -> Message {
+    let title = "PostgreSQL on db1: 98 of 100 connections are used";
+    let event = json!({
+        "client": "Checks",
+        "client_url": "https://checks.example.com/db1",
+        "links": [
+            {"href": "https://graphs.example.com/d/pg?host=db1", "text": "Graph"},
+            {"href": "https://wiki.example.com/runbooks/pg-connections", "text": "Runbook"},
+        ],
+        "payload": {"summary": title, "custom_details": {
+            "role": "primary", "longest query": "41 min", "started": "2026-01-05T06:19:00Z",
+        }},
+    });
+    message(title, &event)
+}
+
+pub(crate) fn group() -> Message {
+    let alert = |node: &str| {
+        format!(
+            "Labels:\n - alertname = KubeNodeNotReady\n - node = {node}\n - severity = critical\nAnnotations:\n \
+             - description = {node} has been unready for more than 15 minutes.\n \
+             - runbook_url = https://runbooks.example.org/kubenodenotready\n\
+             Source: https://prometheus.example.org/graph?g0.expr=kube_node%3D%3D0&g0.tab=1\n"
+        )
+    };
+    let title = "[FIRING:2] KubeNodeNotReady eu1";
+    let event = json!({
+        "client": "Alertmanager",
+        "client_url": "https://alertmanager.example.org/#/alerts?receiver=pager",
+        "payload": {"summary": title, "custom_details": {
+            "firing": alert("eu1-a") + &alert("eu1-b"), "num_firing": "2", "num_resolved": "0", "resolved": "",
+        }},
+    });
+    let mut message = message(title, &event);
+    let incident = Arc::make_mut(&mut message.about[0].incident);
+    let digest = &mut incident.alerts[0].digest;
+    (digest.source, digest.component, digest.class) = ("Alertmanager".into(), None, None);
+    message
+}
+
+#[test]
+fn an_alarm_of_a_database() {
+    let content = Content::of(&database());
+    insta::assert_snapshot!(content.plain(4000), @"
+    Shop: critical, high urgency, triggered
+    Where: db1, postgres, disk
+    Since: Mon 5 Jan 2026 08:00 Europe/Berlin
+    longest query: 41 min
+    role: primary
+    started: Mon 5 Jan 2026 07:19
+
+    Runbook: https://wiki.example.com/runbooks/pg-connections
+    Graph: https://graphs.example.com/d/pg?host=db1
+    Checks: https://checks.example.com/db1
+    To acknowledge: https://pd.example.com/a/tokenofone
+    ");
+    insta::assert_snapshot!(content.short(160), @"
+    #7 PostgreSQL on db1: 98 of 100 connections are used (Shop, critical)
+    https://pd.example.com/a/tokenofone
+    ");
+    insta::assert_snapshot!(
+        content.speech(),
+        @"Critical incident 7 of service Shop: Postgre S Q L on D B 1, 98 of 100 connections are used."
+    );
+    assert_eq!(content.incidents[0].links[0].text, "Runbook");
+}
+
+#[test]
+fn a_group_of_alertmanager() {
+    let content = Content::of(&group());
+    insta::assert_snapshot!(content.plain(4000), @"
+    Shop: critical, high urgency, triggered
+    Since: Mon 5 Jan 2026 08:00 Europe/Berlin
+    2 alerts firing:
+    - eu1-a has been unready for more than 15 minutes.
+      node=eu1-a
+    - eu1-b has been unready for more than 15 minutes.
+      node=eu1-b
+    All: alertname=KubeNodeNotReady, severity=critical
+    Runbook: https://runbooks.example.org/kubenodenotready
+    Graph: https://prometheus.example.org/graph?g0.expr=kube_node%3D%3D0&g0.tab=1
+
+    Alertmanager: https://alertmanager.example.org/#/alerts?receiver=pager
+    To acknowledge: https://pd.example.com/a/tokenofone
+    ");
+    insta::assert_snapshot!(content.short(160), @"
+    #7 [FIRING:2] KubeNodeNotReady eu1 (Shop, critical): eu1-a has been unready for more than 15 minutes; eu1-b has been...
+    https://pd.example.com/a/tokenofone
+    ");
+    insta::assert_snapshot!(
+        content.speech(),
+        @"Critical incident 7 of service Shop: 2 firing, Kube Node Not Ready E U 1. E U 1 A has been unready for more than 15 minutes."
+    );
+}
+
+#[test]
+fn it_fits_every_length() {
+    let mut message = group();
+    message.may_repeat = true;
+    for more in 8..12 {
+        message.about.push(fixture::about(more, &format!("{more}: {}", "long title ".repeat(20))));
+    }
+    let content = Content::of(&message);
+    let links = |text: &str| text.matches("https://pd.example.com/a/tokenofone").count();
+    for max in [0, 1, 20, 70, 160, 300, 1024, 4096, 20_000] {
+        let (plain, short) = (content.plain(max), content.short(max));
+        assert!(plain.len() <= max, "{max}: {plain}");
+        assert!(short.chars().count() <= max, "{max}: {short}");
+        assert_eq!(links(&short), usize::from(max >= 70), "{short}");
+        assert_eq!(links(&plain) == 5, max >= 4096, "{max}: {plain}");
+        // A URL is whole, or not there at all.
+        for url in plain.split_whitespace().chain(short.split_whitespace()).filter(|it| it.contains("https:"))
+        {
+            assert!(content.plain(100_000).contains(url), "{max}: {url}");
+        }
+    }
+    assert!(content.plain(1024).contains("And "), "{}", content.plain(1024));
+    assert!(content.short(300).contains(" +4 more"), "{}", content.short(300));
+}
+
+#[test]
+fn what_users_wrote_stays_text() {
+    let mut message = fixture::message();
+    message.about = vec![fixture::about(7, "<b>\"disk\" – 5 > 3\u{1b}[2J\nfull…")];
+    message.about[0].explanation = Some("update by Bob: one\r\ntwo\u{7}".to_owned());
+    let content = Content::of(&message);
+    assert_eq!(content.short(200).lines().next(), Some("#7 <b>\"disk\" - 5 > 3[2J full... (Shop, critical)"));
+    assert!(content.plain(4000).contains("\nUpdate by Bob: one\ntwo\n"), "{}", content.plain(4000));
+    assert_eq!(content.speech(), "Critical incident 7 of service Shop: below B disk 5 above 3 2 J full.");
+}
+
+#[test]
+fn a_test_message_says_so() {
+    let message = Message { about: Vec::new(), ..fixture::message() };
+    let content = Content::of(&message);
+    assert_eq!(content.headline, "Test message: pd can reach you here");
+    assert_eq!(content.plain(4000), "This is a test for Ann Ångström. There is nothing to do.");
+    assert_eq!(content.short(160), "Test message: pd can reach you here");
+    assert_eq!(content.speech(), "This is a test call from P D.");
+}
+
+#[test]
+fn a_new_address_gets_its_code_and_a_page_to_confirm_it() {
+    let (token, code) = (Some("abc".to_owned()), Some("123456".to_owned()));
+    let message = Message { about: Vec::new(), token, code, ..fixture::message() };
+    let content = Content::of(&message);
+    let url = "https://pd.example.com/a/abc";
+    assert_eq!(content.short(160), format!("Your code for pd is 123456. To confirm it, open {url}"));
+    let text = format!("To confirm that this reaches Ann Ångström, open {url} or run: pd user verify 123456");
+    assert_eq!(content.plain(4000), text);
+    assert!(content.speech().contains("1, 2, 3, 4, 5, 6"), "{}", content.speech());
+}
+
+#[test]
+fn the_documents_show_real_messages() {
+    let page = include_str!("../../../docs/channels.md");
+    let (database, group) = (Content::of(&database()), Content::of(&group()));
+    for text in [database.short(160), database.speech(), group.plain(4000)] {
+        assert!(page.contains(&format!("```text\n{text}\n```")), "docs/channels.md does not have:\n{text}");
+    }
+}

@@ -1,0 +1,103 @@
+//! The name that is sent with `EHLO`. Many relays refuse a bare host name, so it is a fully qualified one or an address
+//! (RFC 5321, 4.1.4).
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use dns_lookup::{AddrInfoHints, getaddrinfo};
+use pd_base::clock::{Clock, within};
+use pd_base::config::address_literal;
+use tokio::sync::OnceCell;
+
+/// Timeout for looking up this machine's name.
+const LOOK_UP_MAX: Duration = Duration::from_secs(2);
+
+/// Flag of `getaddrinfo` that returns the full host name; the same on all systems that `pd` supports.
+const AI_CANONNAME: i32 = 2;
+
+#[derive(Debug)]
+pub(super) struct EhloName {
+    configured: Option<String>,
+    /// This machine's full name, if it has one; looked up on first use.
+    own: OnceCell<Option<String>>,
+}
+
+impl EhloName {
+    pub(super) fn new(configured: Option<String>) -> Self {
+        Self { configured, own: OnceCell::new() }
+    }
+
+    /// The configured name, this machine's full name, or else the address `local`, which the relay sees unless it is
+    /// translated on the way.
+    pub(super) async fn name(&self, local: IpAddr, clock: &dyn Clock) -> String {
+        if let Some(name) = &self.configured {
+            return name.clone();
+        }
+        let look_up = async {
+            within(clock, LOOK_UP_MAX, tokio::task::spawn_blocking(machine_name)).await?.ok().flatten()
+        };
+        self.own.get_or_init(|| look_up).await.clone().unwrap_or_else(|| address_literal(local))
+    }
+}
+
+/// This machine's full name: its host name, or that name as completed by the hosts file or the name server.
+fn machine_name() -> Option<String> {
+    let system = rustix::system::uname();
+    let name = system.nodename().to_str().ok()?;
+    if is_full(name) {
+        return Some(name.to_owned());
+    }
+    let hints = AddrInfoHints { flags: AI_CANONNAME, address: 0, socktype: 0, protocol: 0 };
+    let found = getaddrinfo(Some(name), None, Some(hints)).ok()?;
+    found.filter_map(|info| info.ok()?.canonname).find(|name| is_full(name))
+}
+
+/// Whether this is a fully qualified host name that relays accept.
+fn is_full(name: &str) -> bool {
+    let labels: Vec<_> = name.split('.').collect();
+    let is_label = |label: &&str| {
+        (1..=63).contains(&label.len())
+            && label.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-')
+            && !label.starts_with('-')
+            && !label.ends_with('-')
+    };
+    let last = labels.last().copied().unwrap_or_default();
+    labels.len() > 1
+        && labels.iter().all(is_label)
+        && !last.bytes().all(|c| c.is_ascii_digit())
+        && !matches!(last, "localdomain" | "localhost" | "local")
+}
+
+#[cfg(test)]
+mod tests {
+    use pd_base::clock::SystemClock;
+
+    use super::*;
+
+    #[test]
+    fn bare_names_are_not_full() {
+        for (name, full) in [
+            ("pd-1.example.com", true),
+            ("vm.c.project.internal", true),
+            ("pd-1", false),
+            ("localhost", false),
+            ("localhost.localdomain", false),
+            ("pd-1.local", false),
+            ("pd_1.example.com", false),
+            ("pd-1.example.com.", false),
+            ("192.0.2.1", false),
+            ("", false),
+        ] {
+            assert_eq!(is_full(name), full, "{name}");
+        }
+    }
+
+    #[tokio::test]
+    async fn what_is_configured_is_said_and_otherwise_never_a_bare_name() {
+        let (clock, local) = (SystemClock::new(), IpAddr::from([192, 0, 2, 1]));
+        let name = EhloName::new(Some("mx".to_owned())).name(local, &clock).await;
+        assert_eq!(name, "mx");
+        let name = EhloName::new(None).name(local, &clock).await;
+        assert!(name == "[192.0.2.1]" || is_full(&name), "{name}");
+    }
+}

@@ -1,0 +1,220 @@
+//! E-mail, by SMTP relays that are tried in order.
+
+mod connection;
+mod ehlo_name;
+mod header;
+mod mail;
+mod mail_content;
+mod refusal;
+mod relay;
+mod relay_problems;
+mod reply_address;
+mod session;
+mod settings;
+mod tls;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use askama::Template as _;
+use async_trait::async_trait;
+use lettre::message::Mailbox;
+
+use self::ehlo_name::EhloName;
+pub use self::mail::PlainMail;
+use self::mail_content::MailContent;
+use self::refusal::RefusalCause;
+pub use self::relay::{Login, Password, Relay};
+pub use self::relay_problems::RelayProblem;
+use self::relay_problems::RelayProblems;
+pub use self::reply_address::ReplyAddress;
+use self::session::{EncodedMail, Limits, QUIT_MAX, RelayRefusal, RelayResult, Session};
+pub use self::settings::Settings;
+use pd_base::clock::SharedClock;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
+
+use super::text;
+
+/// The two parts of a mail: its text, and its HTML.
+pub(super) fn texts(message: &Message) -> (String, String) {
+    let content = MailContent::of(message);
+    (content.text(), content.render().unwrap_or_default())
+}
+
+#[derive(Clone, Debug)]
+pub struct EmailConfig {
+    /// Tried in order; not empty.
+    pub relays: Vec<Relay>,
+    /// The sender of all mails.
+    pub from: Mailbox,
+    pub reply_to: Option<ReplyAddress>,
+    /// The name for `EHLO`. Default: this machine's full name or, if it has none, its address.
+    pub helo: Option<String>,
+    /// Timeout of one attempt, all relays together.
+    pub timeout: Duration,
+    /// Certificates (PEM) of authorities that are trusted besides the system's.
+    pub ca_pem: Option<Vec<u8>>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("no relay is configured: [deliver.email] needs at least one in `relays`")]
+    NoRelay,
+    #[error("the certificates in `ca_file` cannot be read: expected PEM")]
+    Authorities,
+}
+
+/// Delay before a mail that relays deferred is sent again: greylisting accepts nothing sooner, and an administrator who
+/// has to change something needs longer.
+const DEFER_TIME: Duration = Duration::from_secs(60);
+
+/// Timeout for checking the relays; a user waits for it.
+const PROBE_MAX: Duration = Duration::from_secs(8);
+
+#[derive(Debug)]
+pub struct Email {
+    sessions: Vec<Session>,
+    relay_problems: RelayProblems,
+    from: Mailbox,
+    timeout: Duration,
+    clock: SharedClock,
+    reply_to: Option<ReplyAddress>,
+}
+
+/// The status of a relay.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RelayStatus {
+    /// As in the configuration.
+    pub relay: String,
+    /// Why it accepts no mail; `None`: no problem is known.
+    pub problem: Option<RelayProblem>,
+}
+
+impl Email {
+    /// Connects anew for each mail, so that no connection can be dead before its first use.
+    pub fn new(config: EmailConfig, clock: SharedClock) -> Result<Self, Error> {
+        if config.relays.is_empty() {
+            return Err(Error::NoRelay);
+        }
+        let roots = match &config.ca_pem {
+            Some(pem) => tls::certificates(pem).ok_or(Error::Authorities)?,
+            None => Vec::new(),
+        };
+        let hello = Arc::new(EhloName::new(config.helo));
+        let session = |relay| Session::new(relay, Arc::clone(&hello), &roots);
+        let sessions: Vec<_> = config.relays.into_iter().map(session).collect();
+        let problems = RelayProblems::new(sessions.len());
+        Ok(Self {
+            sessions,
+            relay_problems: problems,
+            from: config.from,
+            reply_to: config.reply_to,
+            timeout: config.timeout,
+            clock,
+        })
+    }
+
+    /// Fails if a file that the settings name cannot be used.
+    pub(super) fn from_settings(settings: &Settings, clock: SharedClock) -> Result<Self, String> {
+        Self::new(settings.with_password()?, clock).map_err(|error| error.to_string())
+    }
+
+    pub async fn send_plain(&self, plain: &PlainMail<'_>) -> Outcome {
+        match mail::encode_plain(plain, &self.from, None) {
+            Ok(letter) => self.submit(&letter).await,
+            Err(error) => Outcome::Permanent { reason: text::reason(&error.to_string(), plain.to) },
+        }
+    }
+
+    /// The status of each relay, by its latest replies.
+    pub fn relay_statuses(&self) -> Vec<RelayStatus> {
+        let problems = self.relay_problems.current(self.clock.monotonic());
+        let relays = self.sessions.iter().map(|session| session.relay().url.to_string());
+        relays.zip(problems).map(|(relay, problem)| RelayStatus { relay, problem }).collect()
+    }
+
+    /// Checks all relays at once without sending a mail: connection, `EHLO`, TLS and login.
+    pub async fn probe(&self) -> Vec<RelayStatus> {
+        let all = self.timeout.min(PROBE_MAX);
+        let limits = Limits { phase: all / 2, opening: all, all };
+        let tried = self.sessions.iter().enumerate().map(|(n, session)| self.probe_one(n, session, limits));
+        futures_util::future::join_all(tried).await
+    }
+
+    async fn probe_one(&self, n: usize, session: &Session, limits: Limits) -> RelayStatus {
+        let problem = match session.probe(limits, self.clock.as_ref()).await {
+            Ok(()) => {
+                self.relay_problems.login_accepted(n);
+                self.relay_problems.current(self.clock.monotonic()).get(n).cloned().flatten()
+            }
+            Err(refused) => {
+                self.relay_problems.mail_refused(n, &refused, self.clock.monotonic());
+                Some(RelayProblem::of(&refused))
+            }
+        };
+        RelayStatus { relay: session.relay().url.to_string(), problem }
+    }
+
+    /// Tries the relays until one accepts the mail, refuses it permanently, or may have accepted it.
+    async fn submit(&self, letter: &EncodedMail) -> Outcome {
+        let began = self.clock.monotonic();
+        // The last third is for the reply to the mail, so that no mail is sent without time to hear about it.
+        let opening = self.timeout * 2 / 3;
+        let mut refusals: Vec<RelayRefusal> = Vec::new();
+        for (n, session) in self.sessions.iter().enumerate() {
+            let spent = self.clock.monotonic().saturating_sub(began);
+            let others = u32::try_from(self.sessions.len() - n).unwrap_or(u32::MAX);
+            let limits = Limits {
+                phase: self.timeout / 3,
+                opening: opening.saturating_sub(spent) / others,
+                all: self.timeout.saturating_sub(spent),
+            };
+            match session.send(letter, limits, self.clock.as_ref()).await {
+                RelayResult::Accepted(receipt) => {
+                    self.relay_problems.mail_accepted(n);
+                    return Outcome::Sent { receipt };
+                }
+                RelayResult::Unknown(reason) => return Outcome::Unknown { reason },
+                RelayResult::Refused(refused) => {
+                    self.relay_problems.mail_refused(n, &refused, self.clock.monotonic());
+                    if refused.cause == RefusalCause::Mail {
+                        return Outcome::Permanent { reason: refused.reason };
+                    }
+                    refusals.push(refused);
+                }
+            }
+        }
+        deferred_outcome(&refusals)
+    }
+}
+
+/// The outcome if no relay accepted the mail, and none refused it permanently.
+fn deferred_outcome(refusals: &[RelayRefusal]) -> Outcome {
+    let reasons: Vec<_> = refusals.iter().map(|refused| refused.reason.as_ref()).collect();
+    let reason = text::reason(&reasons.join("; "), "");
+    let all = |cause| refusals.iter().all(|refused| refused.cause == cause);
+    if all(RefusalCause::Limits) {
+        return Outcome::Permanent { reason };
+    }
+    // A relay that is restarting is back in a moment.
+    let after = (!all(RefusalCause::Unreachable)).then_some(DEFER_TIME);
+    Outcome::Retry { after, reason }
+}
+
+#[async_trait]
+impl Transport for Email {
+    fn timeout(&self) -> Duration {
+        self.timeout + QUIT_MAX
+    }
+
+    fn senders(&self) -> Vec<String> {
+        vec![self.from.email.to_string()]
+    }
+
+    async fn send(&self, message: &Message) -> Outcome {
+        match mail::encode_message(message, &self.from, self.reply_to.as_ref()) {
+            Ok(letter) => self.submit(&letter).await,
+            Err(error) => Outcome::Permanent { reason: text::reason(&error.to_string(), &message.address) },
+        }
+    }
+}

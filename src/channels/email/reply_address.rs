@@ -1,0 +1,39 @@
+//! The address for replies to pages. Its token says who replies; `From` can be forged.
+
+use std::str::FromStr;
+
+use pd_base::address;
+
+/// The part before the `@` has at most 64 characters, of which the token for one incident takes up to 45.
+const NAME_BYTES_MAX: usize = 16;
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ReplyAddress {
+    name: String,
+    domain: String,
+}
+
+impl ReplyAddress {
+    /// `None`: the token names too many incidents for an address.
+    pub(super) fn with_token(&self, token: &str) -> Option<lettre::Address> {
+        let name = Some(format!("{}+{token}", self.name)).filter(|name| name.len() <= 64)?;
+        lettre::Address::new(name, &self.domain).ok()
+    }
+
+    /// `address` is in lower case.
+    pub fn token_in<'a>(&self, address: &'a str) -> Option<&'a str> {
+        address.strip_prefix(&self.name)?.strip_prefix('+')?.strip_suffix(&self.domain)?.strip_suffix('@')
+    }
+}
+
+impl FromStr for ReplyAddress {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let address = address::email(text)?.to_lowercase();
+        let parts =
+            address.rsplit_once('@').filter(|(name, _)| name.len() <= NAME_BYTES_MAX && address.is_ascii());
+        let (name, domain) = parts.ok_or_else(|| format!("expected ASCII and at most {NAME_BYTES_MAX} characters before the @: \"reply@pd.example.com\""))?;
+        Ok(Self { name: name.to_owned(), domain: domain.to_owned() })
+    }
+}

@@ -1,0 +1,376 @@
+//! Sends one mail to one relay, and reports exactly whether the relay may have accepted it.
+//!
+//! A relay accepts a mail when it reads the dot that ends it. A failure before the dot was written is certain; if the
+//! dot may have been written and no reply came, the outcome is unknown.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use lettre::address::Envelope;
+use pd_base::clock::{Clock, within};
+use pd_base::config::Security;
+use rustls_pki_types::CertificateDer;
+use strum::VariantArray;
+
+use super::connection::{Connection, Extensions, Failure, Reply};
+use super::ehlo_name::EhloName;
+use super::refusal::{self, RefusalCause, Remedy};
+use super::relay::{Login, Relay};
+use super::tls::Tls;
+use crate::text;
+
+/// Bytes of a mail that are written at once.
+const CHUNK_BYTES: usize = 16 * 1024;
+/// Timeout for the reply to `QUIT`, on which nothing depends.
+pub(super) const QUIT_MAX: Duration = Duration::from_millis(200);
+
+/// How far a session got.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, VariantArray)]
+#[repr(u8)]
+pub(super) enum Phase {
+    /// Up to the relay's greeting.
+    Connect,
+    Hello,
+    StartTls,
+    Auth,
+    Mail,
+    Rcpt,
+    Data,
+    Body,
+    /// The final dot may have been written.
+    End,
+}
+
+impl Phase {
+    /// Follows "while" in a timeline.
+    fn description(self) -> &'static str {
+        match self {
+            Self::Connect => "connecting",
+            Self::Hello => "sending EHLO",
+            Self::StartTls => "starting TLS",
+            Self::Auth => "logging in",
+            Self::Mail => "naming the sender",
+            Self::Rcpt => "naming the recipient",
+            Self::Data => "announcing the mail",
+            Self::Body => "sending the mail",
+            Self::End => "waiting for the answer to the mail",
+        }
+    }
+}
+
+/// The current phase of a session, read from outside when it times out.
+struct Progress(AtomicU8);
+
+impl Progress {
+    fn new() -> Self {
+        Self(AtomicU8::new(Phase::Connect as u8))
+    }
+
+    fn reach(&self, phase: Phase) {
+        self.0.store(phase as u8, Ordering::Relaxed);
+    }
+
+    fn phase(&self) -> Phase {
+        Phase::VARIANTS[usize::from(self.0.load(Ordering::Relaxed))]
+    }
+}
+
+/// Timeouts of a session.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    /// Each phase before the end of the mail.
+    pub phase: Duration,
+    /// Everything before the end of the mail.
+    pub opening: Duration,
+    /// Everything.
+    pub all: Duration,
+}
+
+pub(super) struct EncodedMail {
+    pub envelope: Envelope,
+    pub bytes: Vec<u8>,
+}
+
+/// The result of sending a mail to one relay. The texts are fit for a timeline.
+pub(super) enum RelayResult {
+    /// The relay's reply.
+    Accepted(Arc<str>),
+    Refused(RelayRefusal),
+    /// The relay may have accepted the mail.
+    Unknown(Arc<str>),
+}
+
+pub(super) struct RelayRefusal {
+    pub cause: RefusalCause,
+    /// Whether that was before any mail was offered.
+    pub before_mail: bool,
+    pub reason: Arc<str>,
+}
+
+pub(super) struct Session {
+    relay: Relay,
+    hello: Arc<EhloName>,
+    /// Created once. An error does not affect a relay that needs no TLS.
+    tls: Result<Tls, String>,
+}
+
+impl fmt::Debug for Session {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Session").field("relay", &self.relay).finish_non_exhaustive()
+    }
+}
+
+impl Session {
+    pub(super) fn new(relay: Relay, hello: Arc<EhloName>, roots: &[CertificateDer<'static>]) -> Self {
+        let checked = relay.url.security != Security::Opportunistic || relay.login.is_some();
+        let tls = Tls::new(&relay.url.host, checked, roots);
+        Self { relay, hello, tls }
+    }
+
+    pub(super) async fn send(&self, letter: &EncodedMail, limits: Limits, clock: &dyn Clock) -> RelayResult {
+        let progress = Progress::new();
+        let began = clock.monotonic();
+        let mut work = std::pin::pin!(self.run(letter, limits.phase, &progress, clock));
+        let opened = tokio::select! {
+            biased;
+            result = &mut work => Some(result),
+            () = clock.sleep(limits.opening) => None,
+        };
+        let result = match opened {
+            Some(result) => result,
+            // `work` is dropped without running again, so a mail that has not reached its end by now never will.
+            None if progress.phase() < Phase::End => Err(Failure::Timeout),
+            None => {
+                let left = limits.all.saturating_sub(clock.monotonic().saturating_sub(began));
+                within(clock, left, work).await.unwrap_or(Err(Failure::Timeout))
+            }
+        };
+        let address = letter.envelope.to().first().map(ToString::to_string).unwrap_or_default();
+        match result {
+            Ok((receipt, mut connection)) => {
+                within(clock, QUIT_MAX, connection.command("QUIT")).await;
+                RelayResult::Accepted(text::reason(&receipt.code_and_text(), &address))
+            }
+            Err(failure) => self.failure_result(progress.phase(), &failure, &address),
+        }
+    }
+
+    /// Does all that comes before a mail: connects, sends `EHLO`, starts TLS and logs in.
+    pub(super) async fn probe(&self, limits: Limits, clock: &dyn Clock) -> Result<(), RelayRefusal> {
+        let progress = Progress::new();
+        let connecting = self.connect(limits.phase, &progress, clock);
+        match within(clock, limits.all, connecting).await.unwrap_or(Err(Failure::Timeout)) {
+            Ok(mut connection) => {
+                within(clock, QUIT_MAX, connection.command("QUIT")).await;
+                Ok(())
+            }
+            Err(failure) => Err(self.describe_failure(progress.phase(), &failure, "")),
+        }
+    }
+
+    pub(super) fn relay(&self) -> &Relay {
+        &self.relay
+    }
+
+    async fn run(
+        &self,
+        letter: &EncodedMail,
+        limit: Duration,
+        progress: &Progress,
+        clock: &dyn Clock,
+    ) -> Result<(Reply, Connection), Failure> {
+        let mut connection = self.connect(limit, progress, clock).await?;
+        progress.reach(Phase::Mail);
+        let from = letter.envelope.from().map(ToString::to_string).unwrap_or_default();
+        let mail = format!("MAIL FROM:<{from}>{}", parameters(letter, &connection.extensions)?);
+        step(clock, limit, connection.command(&mail)).await?;
+        for recipient in letter.envelope.to() {
+            progress.reach(Phase::Rcpt);
+            step(clock, limit, connection.command(&format!("RCPT TO:<{recipient}>"))).await?;
+        }
+        progress.reach(Phase::Data);
+        let ready = step(clock, limit, connection.command("DATA")).await?;
+        if ready.code != 354 {
+            return Err(Failure::InvalidReply(format!("the relay answered {} to DATA", ready.code)));
+        }
+        progress.reach(Phase::Body);
+        for chunk in dot_stuffed(&letter.bytes).chunks(CHUNK_BYTES) {
+            connection.write(chunk).await?;
+        }
+        progress.reach(Phase::End);
+        let taken = connection.command(".").await?;
+        if taken.code >= 300 {
+            return Err(Failure::InvalidReply(format!("the relay answered {} to the mail", taken.code)));
+        }
+        Ok((taken, connection))
+    }
+
+    /// Opens a connection that is ready for mail, with TLS and login as the relay's URL requires.
+    async fn connect(
+        &self,
+        limit: Duration,
+        progress: &Progress,
+        clock: &dyn Clock,
+    ) -> Result<Connection, Failure> {
+        let url = &self.relay.url;
+        let opening = async {
+            // Each address of the host gets half of the time, so that a silent one leaves time for another.
+            let connection = Connection::open(&url.host, url.port, limit / 2, clock).await?;
+            let mut connection = match url.security {
+                Security::Tls => connection.upgrade_to_tls(self.tls()?).await?,
+                Security::StartTls | Security::Opportunistic => connection,
+            };
+            connection.reply().await?;
+            Ok::<_, Failure>(connection)
+        };
+        let mut connection = step(clock, limit, opening).await?;
+        progress.reach(Phase::Hello);
+        let name = self.hello.name(connection.local, clock).await;
+        step(clock, limit, connection.ehlo(&name)).await?;
+        if !connection.encrypted && connection.extensions.starttls {
+            progress.reach(Phase::StartTls);
+            connection = step(clock, limit, self.start_tls(connection, &name)).await?;
+        } else if url.security == Security::StartTls {
+            progress.reach(Phase::StartTls);
+            return Err(Failure::Unsupported("the relay does not offer STARTTLS".to_owned()));
+        }
+        if let Some(login) = &self.relay.login {
+            progress.reach(Phase::Auth);
+            if !connection.encrypted && !is_loopback(&url.host) {
+                let reason = "the relay does not offer STARTTLS, and a password is not sent unprotected";
+                return Err(Failure::Unsupported(reason.to_owned()));
+            }
+            step(clock, limit, log_in(&mut connection, login)).await?;
+        }
+        Ok(connection)
+    }
+
+    async fn start_tls(&self, mut connection: Connection, name: &str) -> Result<Connection, Failure> {
+        connection.command("STARTTLS").await?;
+        let mut connection = connection.upgrade_to_tls(self.tls()?).await?;
+        connection.ehlo(name).await?;
+        Ok(connection)
+    }
+
+    fn tls(&self) -> Result<&Tls, Failure> {
+        self.tls.as_ref().map_err(|reason| Failure::Unsupported(reason.clone()))
+    }
+
+    /// What a failure in this phase means for the mail.
+    fn failure_result(&self, phase: Phase, failure: &Failure, address: &str) -> RelayResult {
+        let refused = self.describe_failure(phase, failure, address);
+        if phase == Phase::End && !matches!(failure, Failure::Refused(_)) {
+            return RelayResult::Unknown(refused.reason);
+        }
+        RelayResult::Refused(refused)
+    }
+
+    fn describe_failure(&self, phase: Phase, failure: &Failure, address: &str) -> RelayRefusal {
+        let (said, cause) = match failure {
+            Failure::Refused(reply) => {
+                (format!("it answered {}", reply.code_and_text()), refusal::classify(phase, reply))
+            }
+            Failure::Timeout => ("it took too long".to_owned(), RefusalCause::Timeout),
+            Failure::Network(reason) => (reason.clone(), RefusalCause::Unreachable),
+            Failure::Tls(reason) => (reason.clone(), RefusalCause::Configuration(Remedy::Tls)),
+            Failure::InvalidReply(reason) => (reason.clone(), RefusalCause::Configuration(Remedy::Settings)),
+            Failure::Unsupported(reason) => {
+                let cause = match phase {
+                    Phase::StartTls => RefusalCause::Configuration(Remedy::Tls),
+                    Phase::Auth => RefusalCause::Configuration(Remedy::Login),
+                    Phase::Mail => RefusalCause::Limits,
+                    Phase::Connect | Phase::Hello | Phase::Rcpt | Phase::Data | Phase::Body | Phase::End => {
+                        RefusalCause::Configuration(Remedy::Settings)
+                    }
+                };
+                (reason.clone(), cause)
+            }
+        };
+        let reason =
+            text::reason(&format!("{}, while {}: {said}", self.relay.url, phase.description()), address);
+        RelayRefusal { cause, before_mail: phase < Phase::Mail, reason }
+    }
+}
+
+/// The parameters of `MAIL FROM` that the relay supports, each with a space before it.
+fn parameters(letter: &EncodedMail, offers: &Extensions) -> Result<String, Failure> {
+    let mut parameters = String::new();
+    if let Some(bound) = offers.size {
+        let bytes = letter.bytes.len();
+        if let Some(bound) = bound.filter(|bound| bytes > *bound) {
+            let reason = format!("the mail has {bytes} bytes, and the relay takes {bound} at most");
+            return Err(Failure::Unsupported(reason));
+        }
+        parameters = format!(" SIZE={bytes}");
+    }
+    if offers.eight_bit && !letter.bytes.is_ascii() {
+        parameters += " BODY=8BITMIME";
+    }
+    let mut addresses = letter.envelope.to().iter().chain(letter.envelope.from());
+    if !addresses.all(|address| AsRef::<str>::as_ref(address).is_ascii()) {
+        if !offers.utf8 {
+            let reason = "the relay does not take addresses with letters outside ASCII";
+            return Err(Failure::Unsupported(reason.to_owned()));
+        }
+        parameters += " SMTPUTF8";
+    }
+    Ok(parameters)
+}
+
+/// Escapes a mail for `DATA`: a line that starts with a dot gets another one, and the last line is ended.
+fn dot_stuffed(mail: &[u8]) -> Vec<u8> {
+    let mut written = Vec::with_capacity(mail.len() + mail.len() / 64 + 2);
+    for line in mail.split_inclusive(|byte| *byte == b'\n') {
+        if line.starts_with(b".") {
+            written.push(b'.');
+        }
+        written.extend_from_slice(line);
+    }
+    if !written.ends_with(b"\r\n") {
+        written.extend_from_slice(b"\r\n");
+    }
+    written
+}
+
+/// Logs in with a mechanism that the relay offers.
+async fn log_in(connection: &mut Connection, login: &Login) -> Result<(), Failure> {
+    let offers = |way: &str| connection.extensions.auth.iter().any(|offered| offered == way);
+    let (user, password) = (&login.user, login.password.reveal());
+    let answer = if offers("PLAIN") {
+        let proof = STANDARD.encode(format!("\0{user}\0{password}"));
+        connection.command(&format!("AUTH PLAIN {proof}")).await?
+    } else if offers("LOGIN") {
+        connection.command("AUTH LOGIN").await?;
+        connection.command(&STANDARD.encode(user)).await?;
+        connection.command(&STANDARD.encode(password)).await?
+    } else {
+        let reason = match connection.extensions.auth.as_slice() {
+            [] => "the relay offers no login here".to_owned(),
+            others => format!("the relay offers no login by PLAIN or LOGIN, only by {}", others.join(", ")),
+        };
+        return Err(Failure::Unsupported(reason));
+    };
+    if answer.code < 300 {
+        Ok(())
+    } else {
+        Err(Failure::InvalidReply(format!("the relay answered {} to the login", answer.code)))
+    }
+}
+
+/// Runs one phase with its timeout.
+async fn step<T>(
+    clock: &dyn Clock,
+    limit: Duration,
+    work: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    within(clock, limit, work).await.unwrap_or(Err(Failure::Timeout))
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
+}

@@ -1,0 +1,289 @@
+//! What gateways pass on at `/answers/gateway?name=NAME`: what people wrote back, and messages that did not arrive.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use http::HeaderMap;
+use http::header::HeaderName;
+use minijinja::value::{Serde, Value};
+use pd_base::config::{Section, non_empty, path};
+use pd_domain::answer::Choice;
+use pd_domain::channel::Channel;
+use serde_json::{Value as Json, json};
+use subtle::ConstantTimeEq as _;
+use url::{Url, form_urlencoded};
+
+use super::template::{Condition, Place, Template};
+use crate::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
+
+/// What templates can use of a request.
+const REQUEST_NAMES: [&str; 4] = ["query", "form", "json", "headers"];
+/// The query value that has the secret, unless the configuration names another or a header.
+const DEFAULT_SECRET_NAME: &str = "secret";
+
+/// `[deliver.gateway.NAME.answers]`
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Settings {
+    pub(super) secret_file: PathBuf,
+    proof: Proof,
+    /// The address of whoever answers.
+    from: Option<Template>,
+    text: Option<Template>,
+    id: Option<Template>,
+    /// That of the message.
+    token: Option<Template>,
+    /// Whether the request reports that the message did not arrive.
+    undelivered: Option<Condition>,
+    receipt: Option<Template>,
+    reason: Option<Template>,
+    /// What the gateway gets as its answer.
+    reply: Option<Template>,
+}
+
+/// Where requests have the secret.
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum Proof {
+    Query(String),
+    Header(HeaderName),
+}
+
+impl Settings {
+    pub(super) fn read(section: &mut Section<'_, '_>) -> Option<Self> {
+        let secret_file = section.text("secret_file", path);
+        if !section.has("secret_file") {
+            let hint = "expected a file with a long random text, which the gateway has to send";
+            section.report_key("secret_file", "answers need `secret_file`", hint);
+        }
+        let header = section.text("secret_header", |name| {
+            HeaderName::from_bytes(name.as_bytes()).map_err(|_| "expected the name of a header".to_owned())
+        });
+        let query = section.text("secret_query", non_empty);
+        if section.has("secret_header") && section.has("secret_query") {
+            let hint = "expected one of them: where the gateway sends the secret";
+            section.report_key("secret_query", "`secret_query` does not go with `secret_header`", hint);
+        }
+        let mut template =
+            |key| section.text(key, |text| Template::new(text.trim(), Place::Text, &REQUEST_NAMES));
+        let (from, text, id) = (template("from"), template("text"), template("id"));
+        let (token, receipt, reason) = (template("token"), template("receipt"), template("reason"));
+        let undelivered = section.text("undelivered", |text| Condition::new(text, &REQUEST_NAMES));
+        let reply = section.text("reply", |text| Template::new(text, Place::Text, &["text"]));
+        for (key, needs) in [("text", "id"), ("undelivered", "receipt")] {
+            if section.has(key) && !section.has(needs) {
+                let hint = match needs {
+                    "id" => "expected where the request has its id, so that a repetition does nothing",
+                    _ => "expected where the request has what `receipt` of the gateway found in its answer",
+                };
+                section.report_key(key, format!("`{key}` needs `{needs}`"), hint);
+            }
+        }
+        section.finish();
+        let query = query.unwrap_or_else(|| DEFAULT_SECRET_NAME.to_owned());
+        let proof = header.map_or(Proof::Query(query), Proof::Header);
+        let secret_file = secret_file?;
+        Some(Self { secret_file, proof, from, text, id, token, undelivered, receipt, reason, reply })
+    }
+
+    /// The name of the query value that has the secret, if one has.
+    pub(super) fn secret_query(&self) -> Option<&str> {
+        match &self.proof {
+            Proof::Query(name) => Some(name),
+            Proof::Header(_) => None,
+        }
+    }
+}
+
+/// The answers of one gateway.
+pub(super) struct Source {
+    pub(super) settings: Settings,
+    /// Never logged.
+    pub(super) secret: String,
+    pub(super) channel: Channel,
+}
+
+/// The answers of all gateways, by name.
+pub(super) struct Answers(pub(super) BTreeMap<String, Source>);
+
+impl Answers {
+    fn source(&self, query: &BTreeMap<String, String>) -> Option<(&String, &Source)> {
+        self.0.get_key_value(query.get("name")?)
+    }
+}
+
+impl Callbacks for Answers {
+    fn name(&self) -> &'static str {
+        "gateway"
+    }
+
+    fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError> {
+        let query = query(callback.url);
+        let Some((name, source)) = self.source(&query) else {
+            return Err(CallbackError::Invalid(
+                "`?name=` must be that of a gateway with [deliver.gateway.NAME.answers]".to_owned(),
+            ));
+        };
+        let given = match &source.settings.proof {
+            Proof::Query(name) => query.get(name).map(String::as_bytes),
+            Proof::Header(name) => callback.headers.get(name).map(http::HeaderValue::as_bytes),
+        };
+        if !given.is_some_and(|given| bool::from(given.ct_eq(source.secret.as_bytes()))) {
+            return Err(CallbackError::Forged);
+        }
+        source.read(name, &request(&query, callback)).map(|received| received.into_iter().collect())
+    }
+
+    fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse {
+        let query = query(callback.url);
+        let reply = self.source(&query).and_then(|(_, source)| source.settings.reply.as_ref());
+        let text = said.join("\n");
+        let reply = reply.filter(|_| !text.is_empty());
+        let body = reply.and_then(|reply| reply.render(&Value::from(Serde(&json!({"text": text})))).ok());
+        CallbackResponse { content_type: "text/plain; charset=utf-8", body: body.unwrap_or_default() }
+    }
+}
+
+impl Source {
+    /// `None`: the request says nothing of interest, such as that a message has arrived.
+    fn read(&self, gateway: &str, request: &Value) -> Result<Option<Received>, CallbackError> {
+        let found = |template: &Option<Template>| {
+            let text = template.as_ref().map(|template| template.render(request)).transpose();
+            text.map(|text| text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty()))
+                .map_err(CallbackError::Invalid)
+        };
+        let Settings { from, text, id, token, undelivered, receipt, reason, .. } = &self.settings;
+        let missing = |what: &str| CallbackError::Invalid(format!("the request has no {what}"));
+        // `callback_url` has it.
+        let token = if token.is_some() { found(token)? } else { query_token(request) };
+        if undelivered.as_ref().is_some_and(|condition| condition.holds(request)) {
+            return Ok(Some(Received::Undelivered {
+                token: token.ok_or_else(|| missing("token of the message"))?,
+                receipt: found(receipt)?.ok_or_else(|| missing("receipt"))?,
+                reason: found(reason)?.unwrap_or_else(|| "reported by the gateway".to_owned()),
+            }));
+        }
+        let Some(text) = found(text)? else { return Ok(None) };
+        let id = format!("{gateway}:{}", found(id)?.ok_or_else(|| missing("id"))?);
+        if let Some(from) = found(from)? {
+            let from = if self.channel == Channel::Gateway { format!("{gateway}:{from}") } else { from };
+            return Ok(Some(Received::Text { id, channel: self.channel, from, text }));
+        }
+        let token = token.ok_or_else(|| missing("sender"))?;
+        // Such as a key that somebody pressed.
+        let (choice, _) = Choice::parse(&text).ok_or_else(|| missing("answer that is known"))?;
+        Ok(Some(Received::Choice { id, token, choice }))
+    }
+}
+
+fn query_token(request: &Value) -> Option<String> {
+    let token = request.get_attr("query").and_then(|query| query.get_attr("token")).ok()?;
+    token.as_str().filter(|token| !token.is_empty()).map(str::to_owned)
+}
+
+fn query(url: &str) -> BTreeMap<String, String> {
+    Url::parse(url).map(|url| url.query_pairs().into_owned().collect()).unwrap_or_default()
+}
+
+fn request(query: &BTreeMap<String, String>, callback: &Callback<'_>) -> Value {
+    let json: Json = serde_json::from_slice(callback.body).unwrap_or_default();
+    let form: BTreeMap<String, String> = if json.is_null() {
+        form_urlencoded::parse(callback.body).into_owned().collect()
+    } else {
+        BTreeMap::new()
+    };
+    let document = json!({"query": query, "form": form, "json": json, "headers": headers(callback.headers)});
+    Value::from(Serde(&document))
+}
+
+fn headers(headers: &HeaderMap) -> BTreeMap<&str, String> {
+    headers
+        .iter()
+        .map(|(name, value)| (name.as_str(), String::from_utf8_lossy(value.as_bytes()).into_owned()))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use super::*;
+    use pd_base::config::Reader;
+
+    fn answers(text: &str, channel: Channel) -> Answers {
+        let read = Reader::new("", text).read(|top| Settings::read(&mut top.section("answers")).unwrap());
+        let source = Source { settings: read.unwrap(), secret: "s3cret".to_owned(), channel };
+        Answers([("elks".to_owned(), source)].into())
+    }
+
+    fn read(answers: &Answers, url: &str, body: &str) -> Result<Vec<Received>, CallbackError> {
+        let url = format!("https://pd.example.com/answers/gateway{url}");
+        answers.read(&Callback { url: &url, headers: &HeaderMap::new(), body: body.as_bytes() })
+    }
+
+    const FORM: &str = r#"
+        [answers]
+        secret_file = "/x"
+        from = "{{ form.from }}"
+        text = "{{ form.message }}"
+        id = "{{ form.id }}"
+        undelivered = "form.status == 'failed'"
+        receipt = "{{ form.id }}"
+        reply = "{{ text | truncate(5) }}"
+    "#;
+
+    #[test]
+    fn answers_and_reports_are_found() {
+        let elks = answers(FORM, Channel::Sms);
+        let proven = "?name=elks&secret=s3cret&token=t1";
+        let text = Received::Text {
+            id: "elks:s1".to_owned(),
+            channel: Channel::Sms,
+            from: "+4670".to_owned(),
+            text: "ack 7".to_owned(),
+        };
+        assert_eq!(read(&elks, proven, "id=s1&from=%2B4670&message=ack+7"), Ok(vec![text]));
+        let report = Received::Undelivered {
+            token: "t1".to_owned(),
+            receipt: "s2".to_owned(),
+            reason: "reported by the gateway".to_owned(),
+        };
+        assert_eq!(read(&elks, proven, "id=s2&status=failed"), Ok(vec![report]));
+        assert_eq!(read(&elks, proven, "id=s2&status=delivered"), Ok(Vec::new()));
+        let without_id = read(&elks, proven, "from=%2B4670&message=ack");
+        assert_eq!(without_id, Err(CallbackError::Invalid("the request has no id".to_owned())));
+        let url = format!("https://x/{proven}");
+        let callback = Callback { url: &url, headers: &HeaderMap::new(), body: b"" };
+        assert_eq!(elks.respond(&callback, &["#7 is acknowledged".to_owned()]).body, "#7 i…");
+        assert_eq!(elks.respond(&callback, &[]).body, "");
+    }
+
+    #[test]
+    fn a_gateway_has_to_prove_itself() {
+        let elks = answers(FORM, Channel::Sms);
+        for url in
+            ["?name=elks", "?name=elks&secret=", "?name=elks&secret=s3creT", "?name=elks&secret=s3cret2"]
+        {
+            assert_eq!(read(&elks, url, "id=1&from=1&message=ack"), Err(CallbackError::Forged), "{url}");
+        }
+        assert!(matches!(read(&elks, "?name=other&secret=s3cret", ""), Err(CallbackError::Invalid(_))));
+        let by_header = answers("[answers]\nsecret_file = \"/x\"\nsecret_header = \"X-Key\"", Channel::Sms);
+        let asked = |value: &'static str| {
+            let headers = HeaderMap::from_iter([(HeaderName::from_static("x-key"), value.parse().unwrap())]);
+            by_header.read(&Callback { url: "https://x/?name=elks", headers: &headers, body: b"" })
+        };
+        assert_eq!(asked("s3cret"), Ok(Vec::new()));
+        assert_eq!(asked("other"), Err(CallbackError::Forged));
+    }
+
+    #[test]
+    fn keys_and_contacts_of_a_gateway_are_named_by_it() {
+        let text = "[answers]\nsecret_file = \"/x\"\ntext = \"{{ json.key }}\"\nid = \"{{ json.id }}\"\n";
+        let keys = answers(text, Channel::Phone);
+        let url = "?name=elks&secret=s3cret&token=t1";
+        let choice =
+            Received::Choice { id: "elks:5".to_owned(), token: "t1".to_owned(), choice: Choice::Acknowledge };
+        assert_eq!(read(&keys, url, r#"{"key": "4", "id": 5}"#), Ok(vec![choice]));
+        let own = answers(&format!("{text}from = \"{{{{ json.user }}}}\""), Channel::Gateway);
+        let received = read(&own, url, r#"{"key": "ok", "id": 5, "user": "ann"}"#).unwrap();
+        assert!(matches!(&received[0], Received::Text { from, .. } if from == "elks:ann"), "{received:?}");
+    }
+}

@@ -1,0 +1,208 @@
+//! Gateways that are programs: each message starts one, without a shell and with a clean environment. It gets the message
+//! as JSON, and its exit code says what became of it, by the codes of `sysexits.h`.
+
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use minijinja::value::Value;
+use pd_base::clock::{SharedClock, within};
+use pd_domain::event::ellipsis;
+use rustix::process::{Pid, Signal, kill_process_group};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::process::{Child, Command};
+use tokio::sync::Semaphore;
+
+use super::template::Template;
+use crate::providers::Attempt;
+
+/// How long a message waits until fewer programs run.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+/// How long the output of a program that has ended is awaited: what it has started may keep it open.
+const OUTPUT_GRACE: Duration = Duration::from_millis(500);
+/// What is kept of a program's output.
+const OUTPUT_BYTES_MAX: usize = 16 * 1024;
+const RECEIPT_CHARS_MAX: usize = 200;
+
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Settings {
+    pub(super) program: PathBuf,
+    pub(super) arguments: Vec<Template>,
+    /// Instead of JSON.
+    pub(super) stdin: Option<Template>,
+    /// How many may run at once.
+    pub(super) processes: usize,
+}
+
+pub(super) struct Program {
+    settings: Settings,
+    places: Semaphore,
+    timeout: Duration,
+    clock: SharedClock,
+}
+
+impl Program {
+    pub(super) fn new(settings: &Settings, timeout: Duration, clock: SharedClock) -> Self {
+        Self { places: Semaphore::new(settings.processes), settings: settings.clone(), timeout, clock }
+    }
+
+    /// `document` is the message as JSON.
+    pub(super) async fn send(&self, fields: &Value, document: &serde_json::Value) -> Attempt {
+        let Some(Ok(_place)) = within(&*self.clock, WAIT_MAX, self.places.acquire()).await else {
+            return unavailable("too many of this gateway's programs are running", None);
+        };
+        let composed = self.command(fields).and_then(|command| {
+            let stdin = self.settings.stdin.as_ref().map(|stdin| stdin.render(fields)).transpose()?;
+            Ok((command, stdin.unwrap_or_else(|| document.to_string())))
+        });
+        let (mut command, stdin) = match composed {
+            Ok(composed) => composed,
+            Err(reason) => {
+                return unavailable(
+                    &reason,
+                    Some("correct `exec` of this gateway in the server's configuration"),
+                );
+            }
+        };
+        let child = match command.spawn() {
+            Ok(child) => Running(child),
+            Err(error) => {
+                let todo = "correct the path in `exec` of this gateway, or the program's permissions";
+                return unavailable(&format!("the program cannot be started: {error}"), Some(todo));
+            }
+        };
+        match within(&*self.clock, self.timeout, self.finish(child, stdin.as_bytes())).await {
+            Some(attempt) => attempt,
+            None => Attempt::Unknown {
+                reason: format!("the program was ended after {} s without a result", self.timeout.as_secs()),
+            },
+        }
+    }
+
+    fn command(&self, fields: &Value) -> Result<Command, String> {
+        let mut command = Command::new(&self.settings.program);
+        for template in &self.settings.arguments {
+            let argument = template.render(fields)?.replace('\0', "");
+            // What a user wrote must not become an option.
+            if template.begins_with_value() && argument.starts_with('-') {
+                return Err("an argument would begin with a hyphen".to_owned());
+            }
+            command.arg(argument);
+        }
+        command.env_clear().env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
+        command.env("LANG", "C.UTF-8").current_dir("/");
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        // A group of its own, so that all of it can be ended.
+        command.process_group(0).kill_on_drop(true);
+        Ok(command)
+    }
+
+    async fn finish(&self, mut child: Running, input: &[u8]) -> Attempt {
+        let Running(process) = &mut child;
+        let (stdin, stdout, stderr) = (process.stdin.take(), process.stdout.take(), process.stderr.take());
+        let (mut said, mut complained) = (Vec::new(), Vec::new());
+        let status = {
+            let write = async {
+                if let Some(mut stdin) = stdin {
+                    // A program may end without reading all of it.
+                    let _closed = stdin.write_all(input).await;
+                }
+            };
+            let streams =
+                async { tokio::join!(write, read(stdout, &mut said), read(stderr, &mut complained)) };
+            tokio::pin!(streams);
+            let mut complete = false;
+            let status = loop {
+                tokio::select! {
+                    biased;
+                    _ = &mut streams, if !complete => complete = true,
+                    status = process.wait() => break status,
+                }
+            };
+            if !complete {
+                within(&*self.clock, OUTPUT_GRACE, streams).await;
+            }
+            status
+        };
+        match status {
+            Ok(status) => meaning(status.code(), &said, &complained),
+            Err(error) => Attempt::Unknown { reason: format!("the program's result is unknown: {error}") },
+        }
+    }
+}
+
+/// Ends the program and what it has started, if it still runs when this is dropped.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        // Without an id, it has ended, and the id may be that of another group by now.
+        let id = self.0.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
+        if let Some(Err(error)) = id.map(|id| kill_process_group(id, Signal::KILL)) {
+            tracing::warn!(%error, "the program of a gateway cannot be ended");
+        }
+    }
+}
+
+fn unavailable(reason: &str, todo: Option<&'static str>) -> Attempt {
+    Attempt::Unavailable { reason: reason.to_owned(), after: None, todo }
+}
+
+/// Reads to the end, and keeps the beginning.
+async fn read(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
+    let Some(mut stream) = stream else { return };
+    let mut buffer = [0; 4096];
+    while let Ok(count @ 1..) = stream.read(&mut buffer).await {
+        let room = OUTPUT_BYTES_MAX - kept.len();
+        kept.extend_from_slice(&buffer[..count.min(room)]);
+    }
+}
+
+/// `code` is missing if a signal ended the program.
+fn meaning(code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Attempt {
+    let first_line = |output: &[u8]| {
+        let text = String::from_utf8_lossy(output);
+        let line = text.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
+        ellipsis(line, RECEIPT_CHARS_MAX).to_string()
+    };
+    let said = first_line(stdout);
+    let complaint = Some(first_line(stderr)).filter(|line| !line.is_empty()).unwrap_or_else(|| said.clone());
+    let Some(code) = code else {
+        return Attempt::Unknown { reason: format!("a signal ended the program: {complaint}") };
+    };
+    let reason = format!("exit code {code}: {complaint}");
+    match code {
+        0 => Attempt::Sent { receipt: if said.is_empty() { "exit code 0".to_owned() } else { said } },
+        // EX_DATAERR, EX_NOUSER, EX_NOHOST
+        65 | 67 | 68 => Attempt::Refused { reason },
+        // EX_TEMPFAIL
+        75 => unavailable(&reason, None),
+        _ => unavailable(&reason, Some("run the program of this gateway by hand to see why it fails")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_exit_code_says_what_became_of_the_message() {
+        let reason = |code: i32| format!("exit code {code}: bad");
+        for (code, expected) in [
+            (Some(0), Attempt::Sent { receipt: "id 7".to_owned() }),
+            (Some(65), Attempt::Refused { reason: reason(65) }),
+            (Some(67), Attempt::Refused { reason: reason(67) }),
+            (Some(68), Attempt::Refused { reason: reason(68) }),
+            (Some(75), Attempt::Unavailable { reason: reason(75), after: None, todo: None }),
+            (None, Attempt::Unknown { reason: "a signal ended the program: bad".to_owned() }),
+        ] {
+            assert_eq!(meaning(code, b"\n id 7 \nmore", b"bad\nworse"), expected, "{code:?}");
+        }
+        for code in [1, 64, 78, 127] {
+            assert!(
+                matches!(meaning(Some(code), b"", b""), Attempt::Unavailable { todo: Some(_), .. }),
+                "{code}"
+            );
+        }
+    }
+}

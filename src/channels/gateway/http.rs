@@ -1,0 +1,303 @@
+//! Gateways with an HTTP API: a request, and what the answer to it means.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use minijinja::value::{Serde, Value};
+use pd_base::clock::SharedClock;
+use pd_domain::event::ellipsis;
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
+use reqwest::{Method, RequestBuilder, StatusCode};
+use serde_json::json;
+use url::{Origin, Url};
+
+use super::fields;
+use super::template::{Condition, Place, Template};
+use crate::provider_client::{Answer, ProviderClient, read_secret};
+use crate::providers::Attempt;
+
+/// What conditions and receipts can use of an answer.
+pub(super) const ANSWER_NAMES: [&str; 3] = ["status", "json", "text"];
+/// How often a request is made, if the gateway recognises repeats.
+const TRIES: u32 = 3;
+const PAUSE: Duration = Duration::from_millis(200);
+const RECEIPT_CHARS_MAX: usize = 200;
+
+const CHECK_CREDENTIALS: &str = "correct this gateway's credentials in the server's configuration";
+const CHECK_SETTINGS: &str = "compare this reply with the gateway's settings in the server's configuration";
+
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Settings {
+    pub(super) method: Method,
+    pub(super) url: Template,
+    pub(super) headers: Vec<(HeaderName, Template)>,
+    pub(super) format: Format,
+    pub(super) body: Option<Template>,
+    /// The name, and the file with the password.
+    pub(super) basic_auth: Option<(String, PathBuf)>,
+    pub(super) reply: Reply,
+    /// Whether the gateway recognises the repetition of a request.
+    pub(super) repeatable: bool,
+}
+
+/// Of a request's body.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Format {
+    Json,
+    Form,
+    Xml,
+    Text,
+}
+
+impl Format {
+    pub(super) fn named(text: &str) -> Result<Self, String> {
+        Ok(match text {
+            "json" => Self::Json,
+            "form" => Self::Form,
+            "xml" => Self::Xml,
+            "text" => Self::Text,
+            _ => return Err("expected \"json\", \"form\", \"xml\" or \"text\"".to_owned()),
+        })
+    }
+
+    pub(super) fn place(self) -> Place {
+        match self {
+            Self::Json => Place::Json,
+            Self::Form => Place::Url,
+            Self::Xml => Place::Xml,
+            Self::Text => Place::Text,
+        }
+    }
+
+    fn content_type(self) -> &'static str {
+        match self {
+            Self::Json => "application/json",
+            Self::Form => "application/x-www-form-urlencoded",
+            Self::Xml => "application/xml; charset=utf-8",
+            Self::Text => "text/plain; charset=utf-8",
+        }
+    }
+
+    /// A form may have a line for each field.
+    pub(super) fn source(self, text: &str) -> String {
+        match self {
+            Self::Form => text.lines().map(str::trim).collect(),
+            Self::Json | Self::Xml | Self::Text => text.trim().to_owned(),
+        }
+    }
+
+    /// Fails if the result does not have this format.
+    pub(super) fn filled(self, template: &Template, fields: &Value) -> Result<String, String> {
+        let body = template.render(fields).map_err(|reason| format!("a request: {reason}"))?;
+        if self == Self::Json {
+            let parsed = serde_json::from_str::<serde::de::IgnoredAny>(&body);
+            parsed.map_err(|error| format!("JSON: {error}"))?;
+        }
+        Ok(body)
+    }
+}
+
+/// What the answers of a gateway mean.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(super) struct Reply {
+    /// By default, a successful status.
+    pub(super) accepted: Option<Condition>,
+    /// The gateway refuses the address, as every other would.
+    pub(super) refused: Option<Condition>,
+    /// It accepts nothing now, but will.
+    pub(super) later: Option<Condition>,
+    pub(super) receipt: Option<Template>,
+}
+
+impl Reply {
+    fn meaning(&self, answer: &Answer) -> Attempt {
+        let (status, json) = (answer.status, answer.json());
+        let is_json = !json.is_null();
+        let fields = json!({"status": status.as_u16(), "json": json, "text": answer.text()});
+        let fields = Value::from(Serde(&fields));
+        let holds = |condition: &Option<Condition>| condition.as_ref().is_some_and(|it| it.holds(&fields));
+        let reason = format!("{status} {}", answer.text());
+        let unavailable = |reason, todo| Attempt::Unavailable { reason, after: answer.retry_after, todo };
+        if holds(&self.refused) {
+            return Attempt::Refused { reason };
+        }
+        if holds(&self.later) {
+            return unavailable(reason, None);
+        }
+        let accepted = self.accepted.as_ref().map_or(status.is_success(), |it| it.holds(&fields));
+        if accepted {
+            let receipt = self.receipt.as_ref().and_then(|receipt| receipt.render(&fields).ok());
+            let receipt = receipt.map(|receipt| ellipsis(receipt.trim(), RECEIPT_CHARS_MAX).to_string());
+            let receipt = receipt.filter(|receipt| !receipt.is_empty()).unwrap_or_else(|| status.to_string());
+            return Attempt::Sent { receipt };
+        }
+        match status {
+            StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE | StatusCode::REQUEST_TIMEOUT => {
+                unavailable(reason, None)
+            }
+            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => unavailable(reason, Some(CHECK_CREDENTIALS)),
+            StatusCode::PAYMENT_REQUIRED => unavailable(reason, Some("top up the account at this gateway")),
+            status if status.is_redirection() => {
+                unavailable(reason, Some("replace this gateway's `url` by the address that it redirects to"))
+            }
+            status if status.is_client_error() => unavailable(reason, Some(CHECK_SETTINGS)),
+            status if status.is_success() && is_json => unavailable(reason, Some(CHECK_SETTINGS)),
+            // It may have failed only after it had sent the message, or the answer is that of a proxy.
+            _ => Attempt::Unknown { reason },
+        }
+    }
+}
+
+pub(super) struct Http {
+    client: ProviderClient,
+    settings: Settings,
+    basic_auth: Option<(String, String)>,
+    /// The only server that gets requests, whatever a message contains.
+    origin: Origin,
+    clock: SharedClock,
+}
+
+impl Http {
+    pub(super) fn new(
+        settings: &Settings,
+        timeout: Duration,
+        secrets: &BTreeMap<String, String>,
+        clock: SharedClock,
+    ) -> Result<Self, String> {
+        let url = settings.url.render(&fields::sample(secrets))?;
+        // The error must not show the URL, which may contain a secret.
+        let url =
+            Url::parse(&url).ok().filter(|url| url.has_host() && matches!(url.scheme(), "http" | "https"));
+        let url = url.ok_or("its `url` is not a URL once its secrets are filled in")?;
+        let read = |(name, file): &(String, PathBuf)| Ok::<_, String>((name.clone(), read_secret(file)?));
+        let timeout = if settings.repeatable { timeout / TRIES } else { timeout };
+        Ok(Self {
+            client: ProviderClient::new(timeout, clock.clone())?,
+            basic_auth: settings.basic_auth.as_ref().map(read).transpose()?,
+            settings: settings.clone(),
+            origin: url.origin(),
+            clock,
+        })
+    }
+
+    pub(super) fn password(&self) -> Option<&str> {
+        self.basic_auth.as_ref().map(|(_, password)| password.as_str())
+    }
+
+    pub(super) async fn send(&self, fields: &Value) -> Attempt {
+        let mut unknown = None;
+        for _ in 0..if self.settings.repeatable { TRIES } else { 1 } {
+            if unknown.is_some() {
+                self.clock.sleep(PAUSE).await;
+            }
+            let request = match self.request(fields) {
+                Ok(request) => request,
+                Err(reason) => {
+                    let reason = format!("the request cannot be composed: {reason}");
+                    return Attempt::Unavailable { reason, after: None, todo: Some(CHECK_SETTINGS) };
+                }
+            };
+            let attempt = self.client.ask(request).await.map(|answer| self.settings.reply.meaning(&answer));
+            match attempt.unwrap_or_else(|failed| failed) {
+                sent @ Attempt::Sent { .. } => return sent,
+                failed if unknown.is_none() && !matches!(failed, Attempt::Unknown { .. }) => return failed,
+                // A later refusal does not show that the first request was refused.
+                failed => unknown = unknown.or(Some(failed)),
+            }
+        }
+        unknown.unwrap_or_else(|| Attempt::Unknown { reason: "no answer".to_owned() })
+    }
+
+    fn request(&self, fields: &Value) -> Result<RequestBuilder, String> {
+        let Settings { method, url, headers, format, body, .. } = &self.settings;
+        let url = Url::parse(&url.render(fields)?).map_err(|error| error.to_string())?;
+        if url.origin() != self.origin {
+            return Err("a value would change the server in `url`".to_owned());
+        }
+        let mut map = HeaderMap::new();
+        if body.is_some() {
+            map.insert(CONTENT_TYPE, HeaderValue::from_static(format.content_type()));
+        }
+        for (name, template) in headers {
+            let value = HeaderValue::from_bytes(template.render(fields)?.as_bytes());
+            let mut value = value.map_err(|_| format!("the header `{name}` is invalid"))?;
+            value.set_sensitive(true);
+            map.insert(name, value);
+        }
+        let mut request = self.client.http().request(method.clone(), url).headers(map);
+        if let Some((name, password)) = &self.basic_auth {
+            request = request.basic_auth(name, Some(password));
+        }
+        Ok(match body {
+            Some(body) => request.body(format.filled(body, fields)?),
+            None => request,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use super::*;
+
+    fn meaning(reply: &Reply, status: u16, body: &str) -> (&'static str, bool) {
+        let status = StatusCode::from_u16(status).unwrap();
+        match reply.meaning(&Answer { status, body: body.as_bytes().to_vec(), ..Answer::default() }) {
+            Attempt::Sent { .. } => ("sent", false),
+            Attempt::Refused { .. } => ("refused", false),
+            Attempt::Unavailable { todo, .. } => ("unavailable", todo.is_some()),
+            Attempt::Unknown { .. } => ("unknown", false),
+        }
+    }
+
+    #[test]
+    fn an_answer_without_conditions_means_what_its_status_says() {
+        for (status, expected) in [
+            (200, ("sent", false)),
+            (204, ("sent", false)),
+            (302, ("unavailable", true)),
+            (400, ("unavailable", true)),
+            (401, ("unavailable", true)),
+            (402, ("unavailable", true)),
+            (429, ("unavailable", false)),
+            (503, ("unavailable", false)),
+            (500, ("unknown", false)),
+            (504, ("unknown", false)),
+        ] {
+            assert_eq!(meaning(&Reply::default(), status, ""), expected, "{status}");
+        }
+    }
+
+    #[test]
+    fn conditions_say_what_an_answer_means() {
+        let condition = |text| Some(Condition::new(text, &ANSWER_NAMES).unwrap());
+        let reply = Reply {
+            accepted: condition("json.ok"),
+            refused: condition("json.error in ['no such number']"),
+            later: condition("json.error == 'busy' or status == 502"),
+            receipt: Some(Template::new("{{ json.id }}", Place::Line, &ANSWER_NAMES).unwrap()),
+        };
+        for (status, body, expected) in [
+            (200, r#"{"ok": true, "id": "a1"}"#, ("sent", false)),
+            (200, r#"{"ok": false, "error": "no such number"}"#, ("refused", false)),
+            (200, r#"{"ok": false, "error": "busy"}"#, ("unavailable", false)),
+            (200, r#"{"ok": false, "error": "bad token"}"#, ("unavailable", true)),
+            (200, "<html>", ("unknown", false)),
+            (502, "<html>", ("unavailable", false)),
+            (500, "{}", ("unknown", false)),
+        ] {
+            assert_eq!(meaning(&reply, status, body), expected, "{status} {body}");
+        }
+        let receipt = |body: &str| {
+            reply.meaning(&Answer {
+                status: StatusCode::OK,
+                body: body.as_bytes().to_vec(),
+                ..Answer::default()
+            })
+        };
+        assert_eq!(receipt(r#"{"ok": 1, "id": "a1"}"#), Attempt::Sent { receipt: "a1".to_owned() });
+        assert_eq!(receipt(r#"{"ok": 1}"#), Attempt::Sent { receipt: "200 OK".to_owned() });
+    }
+}

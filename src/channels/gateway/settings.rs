@@ -1,0 +1,218 @@
+//! Reads `[deliver.gateway.NAME]`, and fills its templates with a sample, so that mistakes are found before a message is
+//! lost to them.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use pd_base::config::{Section, non_empty, path, timeout};
+use pd_domain::channel::Channel;
+use reqwest::Method;
+use reqwest::header::HeaderName;
+use url::Url;
+
+use super::http::{self, ANSWER_NAMES, Format, Reply};
+use super::template::{Condition, Place, Template};
+use super::{answers, exec, fields, is_name};
+
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Keys that only requests have.
+const REQUEST_KEYS: [&str; 10] = [
+    "method",
+    "url",
+    "headers",
+    "format",
+    "basic_auth",
+    "accepted",
+    "refused",
+    "later",
+    "receipt",
+    "repeatable",
+];
+
+/// A gateway.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Settings {
+    pub name: String,
+    /// The telephone channels that it serves; empty: it has contact methods of its own.
+    pub(super) channels: Vec<Channel>,
+    /// For one message.
+    pub(super) timeout: Duration,
+    pub(super) secret_files: Vec<(String, PathBuf)>,
+    pub(super) target: Target,
+    pub(super) answers: Option<answers::Settings>,
+    /// The telephone numbers and mail addresses that its messages come from, for the contact card.
+    pub(super) senders: Vec<String>,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub(super) enum Target {
+    Http(Box<http::Settings>),
+    Program(exec::Settings),
+}
+
+/// `[deliver.gateway]`, in order of name.
+pub(crate) fn read_all(deliver: &mut Section<'_, '_>) -> Vec<Settings> {
+    let gateways = deliver.named(Channel::Gateway.name()).into_iter();
+    gateways.filter_map(|(name, mut section)| Settings::read(name, &mut section)).collect()
+}
+
+impl Settings {
+    pub(crate) fn serves(&self, channel: Channel) -> bool {
+        match channel {
+            Channel::Gateway => self.channels.is_empty(),
+            _ => self.channels.contains(&channel),
+        }
+    }
+
+    /// `None`: it has errors, which are reported.
+    fn read(name: String, section: &mut Section<'_, '_>) -> Option<Self> {
+        if !is_name(&name) || name == "twilio" {
+            let hint = "expected 1 to 32 small letters, digits, `-` or `_`, and not \"twilio\"";
+            section.report_key("", format!("`{name}` cannot be a gateway's name"), hint);
+        }
+        let channels = section.texts("channels", telephone);
+        let timeout = section.text("timeout", timeout).unwrap_or(DEFAULT_TIMEOUT);
+        let senders = section.texts("senders", non_empty).unwrap_or_default();
+        let secret_files = section.entries("secret_files", |_, file| path(file));
+        let secrets: BTreeMap<_, _> =
+            secret_files.iter().map(|(name, _)| (name.clone(), "secret".to_owned())).collect();
+        let names = fields::names();
+        let target = if section.has("exec") {
+            for key in REQUEST_KEYS {
+                if !section.has(key) {
+                    continue;
+                }
+                section.ignore(key);
+                section.report_key(key, format!("`{key}` does not go with `exec`"), "expected one of them");
+            }
+            program(section, &names).map(Target::Program)
+        } else {
+            request(section, &names, &secrets).map(|request| Target::Http(Box::new(request)))
+        };
+        let answers =
+            section.has("answers").then(|| answers::Settings::read(&mut section.section("answers")));
+        section.finish();
+        Some(Self {
+            name,
+            channels: channels.unwrap_or_default(),
+            timeout,
+            secret_files,
+            target: target?,
+            answers: answers.flatten(),
+            senders,
+        })
+    }
+}
+
+fn telephone(text: &str) -> Result<Channel, String> {
+    [Channel::Sms, Channel::Phone].into_iter().find(|channel| channel.name() == text).ok_or_else(|| {
+        "expected \"sms\" or \"phone\"; without `channels`, contact methods name it".to_owned()
+    })
+}
+
+fn program(section: &mut Section<'_, '_>, names: &[&str]) -> Option<exec::Settings> {
+    // Other users of the machine can read the arguments of programs.
+    let public: Vec<&str> = names.iter().copied().filter(|name| *name != "secrets").collect();
+    let words = section
+        .texts("exec", |text| non_empty(text).and_then(|text| Template::new(&text, Place::Text, &public)));
+    let stdin = section.text("body", |text| Template::new(text, Place::Text, names));
+    let processes = section.integer("processes", 1..=100).unwrap_or(4) as usize;
+    let mut words = words?.into_iter();
+    let program = words.next().and_then(|program| program.render(&fields::sample(&BTreeMap::new())).ok());
+    let program = program.map(PathBuf::from).filter(|program| program.is_absolute());
+    if program.is_none() {
+        let hint =
+            "expected a list that begins with the path of a program, such as [\"/usr/local/bin/page\"]";
+        section.report_key("exec", "`exec` names no program", hint);
+    }
+    Some(exec::Settings { program: program?, arguments: words.collect(), stdin, processes })
+}
+
+fn request(
+    section: &mut Section<'_, '_>,
+    names: &[&str],
+    secrets: &BTreeMap<String, String>,
+) -> Option<http::Settings> {
+    if !section.has("url") {
+        section.report_key(
+            "url",
+            "a gateway needs `url` or `exec`",
+            "expected the address of its API, or a program",
+        );
+    }
+    let method = section.text("method", method).unwrap_or(Method::POST);
+    let url = section.text("url", |text| Template::new(text.trim(), Place::Url, names));
+    let format = section.text("format", Format::named).unwrap_or(Format::Json);
+    let headers = section.entries("headers", |name, value| {
+        let name = HeaderName::from_bytes(name.as_bytes());
+        let name = name.map_err(|_| "expected a header's name before `=`".to_owned())?;
+        Ok((name, Template::new(value, Place::Line, names)?))
+    });
+    let body = section.text("body", |text| Template::new(&format.source(text), format.place(), names));
+    let basic_auth = basic_auth(&mut section.section("basic_auth"));
+    let condition = |text: &str| Condition::new(text, &ANSWER_NAMES);
+    let request = http::Settings {
+        method,
+        url: url?,
+        headers: headers.into_iter().map(|(_, header)| header).collect(),
+        format,
+        body,
+        basic_auth,
+        reply: Reply {
+            accepted: section.text("accepted", condition),
+            refused: section.text("refused", condition),
+            later: section.text("later", condition),
+            receipt: section.text("receipt", |text| Template::new(text, Place::Line, &ANSWER_NAMES)),
+        },
+        repeatable: section.boolean("repeatable").unwrap_or(false),
+    };
+    check(section, &request, secrets);
+    Some(request)
+}
+
+/// Reports what becomes no request when it is filled in.
+fn check(section: &Section<'_, '_>, request: &http::Settings, secrets: &BTreeMap<String, String>) {
+    let headers = request.headers.iter().map(|(_, template)| ("headers", template));
+    let templates = [("url", &request.url)].into_iter().chain(headers);
+    for (key, template) in templates.chain(request.body.iter().map(|body| ("body", body))) {
+        for name in template.used_names() {
+            if let Some(secret) =
+                name.strip_prefix("secrets.").filter(|secret| !secrets.contains_key(*secret))
+            {
+                let hint = format!("expected `{secret}` in `secret_files`, with the file that contains it");
+                section.report_key(key, format!("`{key}` uses an unknown secret `{secret}`"), hint);
+            }
+        }
+    }
+    let sample = fields::sample(secrets);
+    let url = request.url.render(&sample).and_then(|url| Url::parse(&url).map_err(|error| error.to_string()));
+    let is_http = |url: &Url| matches!(url.scheme(), "http" | "https") && url.has_host();
+    // A secret may be the whole URL.
+    if !request.url.begins_with_value() && !url.as_ref().is_ok_and(is_http) {
+        let reason = url.err().unwrap_or_else(|| "it is not http or https".to_owned());
+        let hint = "expected one such as \"https://api.example.com/messages\"";
+        section.report_key("url", format!("`url` is not a URL: {reason}"), hint);
+    }
+    if let Some(Err(reason)) = request.body.as_ref().map(|body| request.format.filled(body, &sample)) {
+        let hint =
+            "texts stand between quotes, as in {\"text\": \"{{ title }}\"}; or choose another `format`";
+        section.report_key("body", format!("`body` does not become {reason}"), hint);
+    }
+}
+
+fn method(text: &str) -> Result<Method, String> {
+    match text {
+        "GET" => Ok(Method::GET),
+        "POST" => Ok(Method::POST),
+        "PUT" => Ok(Method::PUT),
+        _ => Err("expected \"GET\", \"POST\" or \"PUT\"".to_owned()),
+    }
+}
+
+fn basic_auth(section: &mut Section<'_, '_>) -> Option<(String, PathBuf)> {
+    let (username, password) = (section.text("username", non_empty), section.text("password_file", path));
+    section.require_both("username", "password_file");
+    section.finish();
+    username.zip(password)
+}

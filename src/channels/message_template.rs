@@ -1,0 +1,185 @@
+//! Templates of channels: what their messages say instead of the built-in text. They have the names and the language of the
+//! templates of gateways.
+//!
+//! A template is tried when the server starts. If it fails on a message all the same, the built-in text is sent.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::config::{Section, path};
+use pd_base::encoding;
+use pd_domain::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome, SentMessages, Transport, Updated};
+
+use super::content::Content;
+use super::gateway::fields::{self, Request};
+use super::gateway::template::{Place, Template};
+use super::text::lines;
+
+/// Names that only gateways have.
+const OTHER_NAMES: [&str; 3] = ["secrets", "callback_url", "token"];
+/// A longer text fits no channel.
+const TEXT_CHARS_MAX: usize = 32 * 1024;
+
+/// The files of the channels that have one.
+pub(super) type Files = BTreeMap<Channel, PathBuf>;
+
+/// The section of a channel, whose `template_file` is read already.
+pub(super) fn section<'r, 'a>(
+    deliver: &mut Section<'r, 'a>,
+    channel: Channel,
+    files: &mut Files,
+) -> Section<'r, 'a> {
+    let mut section = deliver.section(channel.name());
+    files.extend(section.text("template_file", path).map(|file| (channel, file)));
+    section
+}
+
+#[derive(Clone)]
+pub(super) struct MessageTemplate {
+    channel: Channel,
+    template: Template,
+}
+
+impl MessageTemplate {
+    /// Reads a template, and tries it.
+    pub(super) fn read(channel: Channel, file: &Path) -> Result<Self, String> {
+        let text = encoding::read_file(file).map_err(|error| error.to_string());
+        let template = text.and_then(|text| Self::new(channel, &text));
+        template.map_err(|reason| format!("its template {} cannot be used: {reason}", file.display()))
+    }
+
+    fn new(channel: Channel, text: &str) -> Result<Self, String> {
+        let names: Vec<_> = fields::names().into_iter().filter(|name| !OTHER_NAMES.contains(name)).collect();
+        let template = Template::new(text, Place::Text, &names)?;
+        template.render(&fields::sample(&BTreeMap::new()))?;
+        Ok(Self { channel, template })
+    }
+
+    /// The message with the template's text; without it if the template fails.
+    pub(super) fn apply(&self, message: &Message) -> Message {
+        let mut message = message.clone();
+        // A code must arrive whatever a template says.
+        if message.about.is_empty() {
+            return message;
+        }
+        match self.text(&message) {
+            Ok(text) => message.text = Some(text),
+            Err(error) => {
+                let channel = self.channel.name();
+                tracing::warn!(channel, error, "a channel's template failed: sending the built-in text");
+            }
+        }
+        message
+    }
+
+    fn text(&self, message: &Message) -> Result<Arc<str>, String> {
+        let content = Arc::new(Content::of(message));
+        let request = Request { message, channel: self.channel, to: &message.address, callback_url: "" };
+        let document = fields::document(request, &content);
+        let text = self.template.render(&fields::values(&document, &content, &BTreeMap::new()))?;
+        match lines(&text).trim() {
+            "" => Err("it gives no text".to_owned()),
+            text if text.chars().nth(TEXT_CHARS_MAX).is_some() => {
+                Err(format!("it gives more than {TEXT_CHARS_MAX} characters"))
+            }
+            text => Ok(text.into()),
+        }
+    }
+}
+
+/// A channel whose messages have the text of a template.
+pub(super) struct Templated<T: ?Sized> {
+    pub(super) template: MessageTemplate,
+    pub(super) channel: Arc<T>,
+}
+
+#[async_trait]
+impl Transport for Templated<dyn Transport> {
+    fn timeout(&self) -> Duration {
+        self.channel.timeout()
+    }
+
+    async fn send(&self, message: &Message) -> Outcome {
+        self.channel.send(&self.template.apply(message)).await
+    }
+
+    fn senders(&self) -> Vec<String> {
+        self.channel.senders()
+    }
+}
+
+#[async_trait]
+impl SentMessages for Templated<dyn SentMessages> {
+    async fn update(&self, receipt: &str, message: &Message) -> Updated {
+        self.channel.update(receipt, &self.template.apply(message)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use super::*;
+    use crate::content::tests::group;
+    use pd_pipeline::notify::fixture;
+
+    fn said(template: &str, message: &Message) -> String {
+        let message = MessageTemplate::new(Channel::Sms, template).unwrap().apply(message);
+        Content::of(&message).short(1000)
+    }
+
+    #[test]
+    fn a_template_replaces_the_text() {
+        let message = group();
+        for (template, expected) in [
+            (
+                "{{ service }}: {{ title }}\n{{ link }}\n",
+                "Shop: [#7] [FIRING:2] KubeNodeNotReady eu1\nhttps://pd.example.com/a/tokenofone",
+            ),
+            (
+                "{% for it in incidents %}{{ it.mark }} {{ it.number }} {{ it.links[0].text }}{% endfor %}",
+                "🔴 7 Runbook",
+            ),
+            (
+                "URGENT {{ short(80) }}",
+                "URGENT #7 [FIRING:2] KubeNodeNotReady eu1\nhttps://pd.example.com/a/tokenofone",
+            ),
+            ("{% if urgency == 'high' %}!{% endif %}", "!"),
+        ] {
+            assert_eq!(said(template, &message), expected, "{template}");
+        }
+    }
+
+    #[test]
+    fn a_template_that_fails_never_stops_a_page() {
+        let message = fixture::message();
+        let built_in = Content::of(&message).short(1000);
+        for template in
+            ["{% if number != 7 %}x{% endif %}", "{{ 1 // (number - 7) if service == 'Shop' else '' }}"]
+        {
+            assert_eq!(said(template, &message), built_in, "{template}");
+        }
+        let endless = "{% if service == 'Shop' %}{% for a in range(9999) %}{% for b in range(9999) %}{{ b }}\
+                       {% endfor %}{% endfor %}{% endif %}";
+        assert_eq!(said(endless, &message), built_in);
+        let test = Message { about: Vec::new(), code: Some("123456".to_owned()), ..message };
+        assert!(said("{{ title }}!", &test).contains("123456"));
+    }
+
+    #[test]
+    fn mistakes_are_found_at_the_start() {
+        for (template, expected) in [
+            ("{{ titel }}", "`titel` is unknown here"),
+            ("{{ secrets.x }}", "`secrets` is unknown here"),
+            ("{{ title", "unexpected end of input"),
+            ("{% for it in incidents %}{{ it.title | shout }}{% endfor %}", "filter shout is unknown"),
+        ] {
+            let error = MessageTemplate::new(Channel::Sms, template).err().unwrap();
+            assert!(error.starts_with(expected), "{template}: {error}");
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! HTTP requests to providers that the configuration names, and what became of each.
+
+use std::path::Path;
+use std::time::Duration;
+
+use pd_base::clock::{SharedClock, within};
+use pd_base::encoding;
+use reqwest::header::{CONTENT_TYPE, HeaderMap, RETRY_AFTER};
+use reqwest::{Client, IntoUrl, RequestBuilder, StatusCode, redirect};
+use serde_json::Value;
+use url::form_urlencoded::Serializer;
+
+use super::http_client::causes;
+use super::providers::Attempt;
+
+/// A longer answer is cut: it is only read for its status and reason.
+const ANSWER_BYTES_MAX: usize = 256 * 1024;
+
+pub(super) struct ProviderClient {
+    client: Client,
+    timeout: Duration,
+    clock: SharedClock,
+}
+
+/// A complete answer.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(super) struct Answer {
+    pub(super) status: StatusCode,
+    /// The pause that the provider asks for.
+    pub(super) retry_after: Option<Duration>,
+    pub(super) headers: HeaderMap,
+    pub(super) body: Vec<u8>,
+}
+
+impl Answer {
+    /// Null if the body is not JSON.
+    pub(super) fn json(&self) -> Value {
+        serde_json::from_slice(&self.body).unwrap_or_default()
+    }
+
+    pub(super) fn text(&self) -> String {
+        String::from_utf8_lossy(&self.body).into_owned()
+    }
+}
+
+impl ProviderClient {
+    /// `timeout` is for a whole request. Fails if the system's certificates cannot be read.
+    pub(super) fn new(timeout: Duration, clock: SharedClock) -> Result<Self, String> {
+        let client = Client::builder()
+            .user_agent(concat!("pd/", env!("CARGO_PKG_VERSION")))
+            .redirect(redirect::Policy::none())
+            .connect_timeout(timeout * 2 / 3)
+            .build();
+        Ok(Self { client: client.map_err(|error| error.to_string())?, timeout, clock })
+    }
+
+    /// To build a request for [`Self::ask`].
+    pub(super) fn http(&self) -> &Client {
+        &self.client
+    }
+
+    /// Posts a form once, with what `complete` adds to the request; see [`Self::ask`].
+    pub(super) async fn post_form(
+        &self,
+        url: impl IntoUrl,
+        fields: &[(&str, &str)],
+        complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
+    ) -> Result<Answer, Attempt> {
+        let body = Serializer::new(String::new()).extend_pairs(fields).finish();
+        let request = self.client.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+        self.ask(complete(request).body(body)).await
+    }
+
+    /// Sends a request once. Without an answer, the error says whether the provider may have accepted it: only if no
+    /// connection was made, it certainly has not.
+    pub(super) async fn ask(&self, request: RequestBuilder) -> Result<Answer, Attempt> {
+        let asked = async {
+            let mut response = request.send().await?;
+            let seconds = |value: &reqwest::header::HeaderValue| value.to_str().ok()?.trim().parse().ok();
+            let retry_after = response.headers().get(RETRY_AFTER).and_then(seconds).map(Duration::from_secs);
+            let (status, headers, mut body) = (response.status(), response.headers().clone(), Vec::new());
+            while let Some(chunk) = response.chunk().await?
+                && body.len() < ANSWER_BYTES_MAX
+            {
+                body.extend_from_slice(&chunk);
+            }
+            Ok::<_, reqwest::Error>(Answer { status, retry_after, headers, body })
+        };
+        match within(&*self.clock, self.timeout, asked).await {
+            Some(Ok(answer)) => Ok(answer),
+            Some(Err(error)) => {
+                // A URL may contain a token.
+                let error = error.without_url();
+                let reason = causes(&error);
+                Err(if error.is_connect() || error.is_builder() {
+                    Attempt::Unavailable { reason, after: None, todo: None }
+                } else {
+                    Attempt::Unknown { reason }
+                })
+            }
+            None => {
+                Err(Attempt::Unknown { reason: format!("no answer within {} s", self.timeout.as_secs()) })
+            }
+        }
+    }
+}
+
+/// A secret from its own file, without white space around it.
+pub(super) fn read_secret(path: &Path) -> Result<String, String> {
+    let text =
+        encoding::read_file(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    match text.trim() {
+        "" => Err(format!("{} is empty", path.display())),
+        secret => Ok(secret.to_owned()),
+    }
+}

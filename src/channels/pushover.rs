@@ -1,0 +1,478 @@
+//! The Pushover channel: push notifications. Pages of high urgency ring again and again until somebody confirms one on a
+//! phone, or until they are cancelled.
+//!
+//! Pushover permits two requests at a time, and blocks senders that repeat what it has refused.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::address::AddressError;
+use pd_base::clock::{SharedClock, within};
+use pd_base::config::{Section, non_empty, path, url, within as duration_within};
+use pd_base::time::Timestamp;
+use pd_domain::answer::Choice;
+use pd_domain::channel::Channel;
+use pd_domain::incident::Status;
+use pd_domain::user::Urgency;
+use pd_pipeline::notify::transport::{AboutIncident, Message};
+use reqwest::StatusCode;
+use reqwest::header::HeaderMap;
+use serde_json::Value;
+use tokio::sync::{Notify, Semaphore};
+use url::Url;
+
+use super::answers::{Polled, Received, RingingMessage, Rings, Silence};
+use super::content::Content;
+use super::poll_pause::PollPause;
+use super::provider_client::{Answer, ProviderClient, read_secret};
+use super::providers::{Attempt, Provider};
+
+/// Of keys and receipts.
+const KEY_CHARS: usize = 30;
+/// Pushover accepts 1,024 characters; no text has more of them than bytes.
+pub(super) const TEXT_BYTES_MAX: usize = 1024;
+const URL_CHARS_MAX: usize = 512;
+/// A message about more incidents can be cancelled by the first ones only, or by its receipt.
+const TAGS_MAX: usize = 10;
+/// How long a message waits for its turn.
+const TURN_TIMEOUT: Duration = Duration::from_secs(8);
+/// Pushover asks not to repeat a request sooner.
+const REPEAT_AFTER: Duration = Duration::from_secs(5);
+/// How often a receipt may be read.
+const RECEIPT_EVERY: Duration = Duration::from_secs(5);
+/// Until a receipt is read again that was confirmed, or that Pushover does not know.
+const RECEIPT_READ: Duration = Duration::from_secs(60);
+const IDLE_MAX: Duration = Duration::from_secs(60);
+const WRONG_TOKEN: &str =
+    "write the API token of your application at pushover.net into `token_file` of [deliver.pushover]";
+const QUOTA: &str = "all messages of this month are used up: buy more at pushover.net";
+
+/// `[deliver.pushover]`
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Settings {
+    /// The file with the API token of an application.
+    pub token_file: PathBuf,
+    pub url: Url,
+    /// Of pages of high urgency; `None`: each recipient's own.
+    pub sound: Option<String>,
+    /// How often such a page rings until it is confirmed, and for how long.
+    pub retry: Duration,
+    pub expire: Duration,
+    /// Of one request.
+    pub timeout: Duration,
+}
+
+impl Settings {
+    /// `None`: there is no token.
+    pub(super) fn read(section: &mut Section<'_, '_>) -> Option<Self> {
+        const URL: &str = "expected the API's address, such as \"https://api.pushover.net\"";
+        let limits = |text: &str| {
+            duration_within(text, Duration::from_secs(30), Duration::from_secs(10_800), "30s to 3h")
+        };
+        let token_file = section.text("token_file", path);
+        let api = section.text("url", |text| url(text, URL));
+        let sound = section.text("sound", non_empty);
+        let retry = section.text("retry", limits).unwrap_or(Duration::from_secs(30));
+        let expire = section.text("expire", limits).unwrap_or(Duration::from_secs(1500));
+        // With the wait for its turn, a message has the time that all providers have.
+        let short = |text: &str| {
+            duration_within(text, Duration::from_millis(100), Duration::from_secs(20), "100ms to 20s")
+        };
+        let timeout = section.text("timeout", short).unwrap_or(Duration::from_secs(10));
+        section.finish();
+        if section.is_present() && !section.has("token_file") {
+            let hint = "expected `token_file`, the file with your application's API token";
+            section.report_key("token_file", "[deliver.pushover] is not complete", hint);
+        }
+        let api = api.or_else(|| Url::parse("https://api.pushover.net").ok());
+        Some(Self { token_file: token_file?, url: api?, sound, retry, expire, timeout })
+    }
+}
+
+/// The key of a user or a group.
+pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
+    let key = text.trim();
+    if is_key(key) {
+        return Ok(key.to_owned());
+    }
+    Err(AddressError::new(
+        text,
+        "a Pushover key",
+        "it does not have 30 letters and digits",
+        "copy the user key that pushover.net shows, or the key of a group",
+    ))
+}
+
+fn is_key(text: &str) -> bool {
+    text.len() == KEY_CHARS && text.chars().all(|c| c.is_ascii_alphanumeric())
+}
+
+pub struct Pushover {
+    client: ProviderClient,
+    settings: Settings,
+    /// Never logged.
+    token: String,
+    clock: SharedClock,
+    /// The requests that may be under way.
+    turns: Semaphore,
+    /// Only one of them does not send a message, so that no message waits for others.
+    others: tokio::sync::Mutex<()>,
+    /// The messages whose confirmation is awaited, by receipt.
+    ringing: Mutex<BTreeMap<Arc<str>, Awaited>>,
+    ringing_changed: Notify,
+    pause: PollPause,
+}
+
+struct Awaited {
+    token: String,
+    /// When the receipt may be read next.
+    read_at: Duration,
+    every: Duration,
+}
+
+impl Pushover {
+    /// Fails if the token cannot be read, or the system's certificates.
+    pub fn new(settings: &Settings, clock: SharedClock) -> Result<Self, String> {
+        Ok(Self {
+            client: ProviderClient::new(settings.timeout, Arc::clone(&clock))?,
+            settings: settings.clone(),
+            token: read_secret(&settings.token_file)?,
+            turns: Semaphore::new(2),
+            others: tokio::sync::Mutex::new(()),
+            ringing: Mutex::default(),
+            ringing_changed: Notify::new(),
+            pause: PollPause::new("pushover", Arc::clone(&clock)),
+            clock,
+        })
+    }
+
+    fn url(&self, path: &str) -> String {
+        format!("{}/1/{path}.json", self.settings.url.as_str().trim_end_matches('/'))
+    }
+
+    async fn post(&self, path: &str, fields: &[(&str, String)]) -> Attempt {
+        let fields = fields.iter().map(|(name, value)| (*name, value.as_str()));
+        let form: Vec<_> = std::iter::once(("token", self.token.as_str())).chain(fields).collect();
+        match self.client.post_form(self.url(path), &form, |request| request).await {
+            Ok(answer) => outcome(&answer, self.clock.now()),
+            Err(failure) => failure,
+        }
+    }
+
+    /// The first message whose receipt may be read, and when; with the token for its confirmation.
+    fn next_awaited(&self) -> Option<(Arc<str>, String, Duration)> {
+        let ringing = self.ringing.lock().unwrap_or_else(PoisonError::into_inner);
+        let first = ringing.iter().min_by_key(|(_, awaited)| awaited.read_at);
+        first.map(|(receipt, awaited)| (Arc::clone(receipt), awaited.token.clone(), awaited.read_at))
+    }
+
+    /// Whether somebody has confirmed the message.
+    async fn read_receipt(&self, receipt: &str) -> Result<bool, Attempt> {
+        let _one = self.others.lock().await;
+        let _turn = self.turns.acquire().await;
+        let request = self.client.http().get(self.url(&format!("receipts/{receipt}")));
+        let answer = self.client.ask(request.query(&[("token", &self.token)])).await?;
+        match outcome(&answer, self.clock.now()) {
+            Attempt::Sent { .. } => Ok(answer.json()["acknowledged"] == 1),
+            failure => Err(failure),
+        }
+    }
+
+    fn postpone(&self, receipt: &str, pause: Option<Duration>) {
+        let now = self.clock.monotonic();
+        let mut ringing = self.ringing.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(awaited) = ringing.get_mut(receipt) {
+            awaited.read_at = now + pause.unwrap_or(awaited.every);
+        }
+    }
+}
+
+#[async_trait]
+impl Provider for Pushover {
+    fn name(&self) -> &str {
+        "pushover"
+    }
+
+    async fn send(&self, message: &Message) -> Attempt {
+        let Some(Ok(_turn)) = within(&*self.clock, TURN_TIMEOUT, self.turns.acquire()).await else {
+            let reason = "other messages take too long".to_owned();
+            return Attempt::Unavailable { reason, after: Some(REPEAT_AFTER), todo: None };
+        };
+        self.post("messages", &fields(message, &self.settings)).await
+    }
+}
+
+/// The parameters of a message, except for the token.
+fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)> {
+    let content = Content::of(message);
+    let text = content.plain(TEXT_BYTES_MAX);
+    let mut fields = vec![("user", message.address.clone()), ("title", content.headline), ("message", text)];
+    if let Some(url) = answer_url(message) {
+        fields.extend([("url", url), ("url_title", "Answer".to_owned())]);
+    }
+    let is_high = |about: &AboutIncident| about.incident.urgency == Urgency::High;
+    // What somebody works on already would be cancelled at once.
+    let rings = |about: &AboutIncident| {
+        is_high(about) && about.purpose.escalates() && about.incident.status == Status::Triggered
+    };
+    let priority = if message.about.iter().any(rings) {
+        let tags: Vec<_> = message.about.iter().take(TAGS_MAX).map(|about| about.id.as_str()).collect();
+        fields.extend([
+            ("retry", settings.retry.as_secs().to_string()),
+            ("expire", settings.expire.as_secs().to_string()),
+            ("tags", tags.join(",")),
+        ]);
+        2
+    } else {
+        // A test message shows whether it gets through quiet hours.
+        i32::from(message.is_loud() || (message.about.is_empty() && message.shift.is_none()))
+    };
+    fields.push(("priority", priority.to_string()));
+    fields.extend(settings.sound.clone().filter(|_| priority > 0).map(|sound| ("sound", sound)));
+    fields
+}
+
+/// The page on which the recipient can answer about all incidents, or at least about the first.
+fn answer_url(message: &Message) -> Option<String> {
+    let all = message.token.as_ref().map(|token| format!("{}/a/{token}", message.public_url));
+    let first = message.about.first()?.answer_url.clone();
+    all.into_iter().chain(first).find(|url| url.chars().count() <= URL_CHARS_MAX)
+}
+
+/// What an answer means for the request. Only a user key or a text that is refused is not Pushover's or the
+/// configuration's fault.
+fn outcome(answer: &Answer, now: Timestamp) -> Attempt {
+    let (status, json) = (answer.status, answer.json());
+    let errors: Vec<_> = json["errors"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    let reason = if errors.is_empty() { status.to_string() } else { errors.join("; ") };
+    let unavailable = |after, todo| Attempt::Unavailable { reason: reason.clone(), after, todo };
+    match status {
+        _ if status.is_success() && json["status"] == 1 => {
+            let receipt = json["receipt"].as_str().or(json["request"].as_str()).unwrap_or("accepted");
+            Attempt::Sent { receipt: receipt.to_owned() }
+        }
+        StatusCode::TOO_MANY_REQUESTS => match quota_reset(&answer.headers) {
+            Some(reset) => unavailable(Some(reset.since(now).max(REPEAT_AFTER)), Some(QUOTA)),
+            None => unavailable(Some(answer.retry_after.unwrap_or(REPEAT_AFTER)), None),
+        },
+        StatusCode::SERVICE_UNAVAILABLE => unavailable(Some(REPEAT_AFTER), None),
+        _ if status.is_server_error() || (status.is_success() && json.is_null()) => {
+            Attempt::Unknown { reason }
+        }
+        _ if json["token"] == "invalid" => unavailable(Some(IDLE_MAX), Some(WRONG_TOKEN)),
+        _ if json["status"].is_number() => Attempt::Refused { reason },
+        // Not Pushover, but something on the way there.
+        _ => unavailable(
+            Some(IDLE_MAX),
+            Some("let this server reach the address in `url` of [deliver.pushover]"),
+        ),
+    }
+}
+
+/// When the account can send again, if its messages are used up.
+fn quota_reset(headers: &HeaderMap) -> Option<Timestamp> {
+    let number = |name| headers.get(name)?.to_str().ok()?.trim().parse::<i64>().ok();
+    (number("x-limit-app-remaining")? <= 0)
+        .then(|| Timestamp::from_millis(number("x-limit-app-reset").unwrap_or_default().saturating_mul(1000)))
+}
+
+#[async_trait]
+impl Polled for Pushover {
+    async fn next(&self) -> Vec<Received> {
+        let now = self.clock.monotonic();
+        let wait = match self.next_awaited() {
+            Some((receipt, token, read_at)) if read_at <= now => {
+                match self.read_receipt(&receipt).await {
+                    Ok(true) => {
+                        self.pause.succeeded();
+                        // If the answer cannot be stored now, it is read again.
+                        self.postpone(&receipt, Some(RECEIPT_READ));
+                        let id = format!("pushover:{receipt}");
+                        return vec![Received::Choice { id, token, choice: Choice::Acknowledge }];
+                    }
+                    Ok(false) => {
+                        self.pause.succeeded();
+                        self.postpone(&receipt, None);
+                    }
+                    Err(Attempt::Refused { .. }) => self.postpone(&receipt, Some(RECEIPT_READ)),
+                    Err(Attempt::Unavailable { reason, todo, .. }) => {
+                        self.pause.after_failure(&reason, todo).await;
+                    }
+                    Err(Attempt::Unknown { reason }) => self.pause.after_failure(&reason, None).await,
+                    Err(Attempt::Sent { .. }) => {}
+                }
+                return Vec::new();
+            }
+            Some((_, _, read_at)) => read_at - now,
+            None => IDLE_MAX,
+        };
+        within(&*self.clock, wait.min(IDLE_MAX), self.ringing_changed.notified()).await;
+        Vec::new()
+    }
+
+    /// Whoever confirms a message sees that it stops.
+    async fn respond(&self, _: &Received, _: &str) {}
+
+    fn rings(&self) -> Option<&dyn Rings> {
+        Some(self)
+    }
+}
+
+#[async_trait]
+impl Rings for Pushover {
+    fn channel(&self) -> Channel {
+        Channel::Pushover
+    }
+
+    fn duration(&self) -> Duration {
+        self.settings.expire
+    }
+
+    fn watch(&self, messages: Vec<RingingMessage>, processes: u32) {
+        let (now, every) = (self.clock.monotonic(), RECEIPT_EVERY * processes);
+        let mut ringing = self.ringing.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = std::mem::take(&mut *ringing);
+        let awaited = |RingingMessage { receipt, token }: RingingMessage| {
+            let read_at = known.get(&receipt).map_or(now + every, |known| known.read_at);
+            (receipt, Awaited { token, read_at, every })
+        };
+        // Others do not ring.
+        *ringing = messages.into_iter().filter(|message| is_key(&message.receipt)).map(awaited).collect();
+        drop(ringing);
+        self.ringing_changed.notify_one();
+    }
+
+    async fn silence(&self, what: &Silence) -> bool {
+        let path = match what {
+            Silence::Message(receipt) if !is_key(receipt) => return true,
+            Silence::Message(receipt) => format!("receipts/{receipt}/cancel"),
+            Silence::Incident(id) => format!("receipts/cancel_by_tag/{id}"),
+        };
+        let _one = self.others.lock().await;
+        let _turn = self.turns.acquire().await;
+        match self.post(&path, &[]).await {
+            // A message that is unknown, or does not ring any more, cannot be cancelled later either.
+            Attempt::Sent { .. } | Attempt::Refused { .. } => true,
+            Attempt::Unavailable { reason, .. } | Attempt::Unknown { reason } => {
+                tracing::warn!(reason, "messages by Pushover still ring: cancelling them is tried again");
+                false
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use serde_json::json;
+
+    use super::*;
+    use pd_domain::purpose::Purpose;
+    use pd_pipeline::notify::fixture;
+
+    fn sent(message: &Message) -> BTreeMap<&'static str, String> {
+        let settings = Settings {
+            token_file: PathBuf::new(),
+            url: Url::parse("https://api.pushover.net").unwrap(),
+            sound: Some("siren".to_owned()),
+            retry: Duration::from_secs(30),
+            expire: Duration::from_secs(1500),
+            timeout: Duration::from_secs(10),
+        };
+        fields(message, &settings).into_iter().collect()
+    }
+
+    #[test]
+    fn only_a_page_that_nobody_has_answered_rings() {
+        let mut message = fixture::message();
+        let page = sent(&message);
+        let get = |name: &str| page.get(name).map(String::as_str);
+        assert_eq!((get("priority"), get("retry"), get("expire")), (Some("2"), Some("30"), Some("1500")));
+        assert_eq!((get("tags"), get("sound")), (Some(message.about[0].id.as_str()), Some("siren")));
+        assert_eq!(get("title"), Some("[#7] disk full on db1"));
+        assert_eq!(get("url"), Some("https://pd.example.com/a/tokenofall"));
+
+        message.about[0].purpose = Purpose::Reminder;
+        let reminder = sent(&message);
+        assert_eq!((reminder["priority"].as_str(), reminder.get("tags")), ("1", None));
+        Arc::make_mut(&mut message.about[0].incident).urgency = Urgency::Low;
+        let low = sent(&message);
+        assert_eq!((low["priority"].as_str(), low.get("sound")), ("0", None));
+    }
+
+    #[test]
+    fn a_long_message_fits() {
+        let mut message = fixture::message();
+        message.about = vec![fixture::about(7, &"💥".repeat(1000)); 50];
+        message.token = Some("x".repeat(600));
+        let sent = sent(&message);
+        assert!(sent["title"].chars().count() <= 250 && sent["message"].chars().count() <= 1024);
+        assert_eq!(sent["url"], "https://pd.example.com/a/tokenofone");
+    }
+
+    #[test]
+    fn answers_mean() {
+        let receipt = "r".repeat(KEY_CHARS);
+        for (status, body, remaining, expected) in [
+            (200, json!({"status": 1, "request": "a-b", "receipt": receipt}), "9", receipt.as_str()),
+            (200, json!({"status": 1, "request": "a-b"}), "9", "a-b"),
+            (
+                400,
+                json!({"status": 0, "user": "invalid", "errors": ["user identifier is invalid"]}),
+                "9",
+                "refused",
+            ),
+            (
+                400,
+                json!({"status": 0, "token": "invalid", "errors": ["application token is invalid"]}),
+                "9",
+                "to change",
+            ),
+            (
+                429,
+                json!({"status": 0, "errors": ["application reached monthly message limit"]}),
+                "0",
+                "to change",
+            ),
+            (429, json!({"status": 0}), "9", "later"),
+            (403, Value::Null, "9", "to change"),
+            (503, Value::Null, "9", "later"),
+            (500, Value::Null, "9", "unknown"),
+            (200, Value::Null, "9", "unknown"),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert("x-limit-app-remaining", remaining.parse().unwrap());
+            headers.insert("x-limit-app-reset", "1000".parse().unwrap());
+            let answer = Answer {
+                status: StatusCode::from_u16(status).unwrap(),
+                retry_after: None,
+                headers,
+                body: body.to_string().into_bytes(),
+            };
+            let got = match outcome(&answer, Timestamp::from_millis(900_000)) {
+                Attempt::Sent { receipt } => receipt,
+                Attempt::Refused { .. } => "refused".to_owned(),
+                Attempt::Unavailable { after, todo, .. } => {
+                    let quota = status == 429 && remaining == "0";
+                    assert_eq!(after == Some(Duration::from_secs(100)), quota, "{status} {body}");
+                    if todo.is_some() { "to change" } else { "later" }.to_owned()
+                }
+                Attempt::Unknown { .. } => "unknown".to_owned(),
+            };
+            assert_eq!(got, expected, "{status} {body}");
+        }
+    }
+
+    #[test]
+    fn keys_are_checked() {
+        let key = "uQiRzpo4DXghDmr9QzzfQu27cmVRsG";
+        assert_eq!(check_address(&format!(" {key} ")).ok().as_deref(), Some(key));
+        for wrong in ["", "ann@example.com", &key[1..], "uQiRzpo4DXghDmr9QzzfQu27cmVR-G"] {
+            assert!(check_address(wrong).is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! HTTP requests to servers that users named: which of them may be reached, and what their answers mean.
+
+mod addresses;
+mod resolver;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::address::url;
+use pd_base::clock::{SharedClock, within};
+use pd_base::config::{Cidr, Section, timeout};
+use pd_domain::channel::Channel;
+use pd_pipeline::notify::transport::Outcome;
+use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
+use reqwest::{RequestBuilder, Response, StatusCode, Url, redirect};
+use url::Host;
+
+use self::addresses::{AddressPolicy, ForbiddenAddress};
+use self::resolver::Resolver;
+use super::http_client::causes;
+use super::text;
+
+/// Maximum size of a response that is read so that its connection can be reused.
+const ANSWER_BYTES_MAX: usize = 64 * 1024;
+/// How long to wait for the rest of a response, whose meaning is known by then.
+const ANSWER_REST_MAX: Duration = Duration::from_millis(250);
+/// Idle connections that are kept per receiver, and for how long.
+const IDLE_CONNECTIONS_MAX: usize = 64;
+const IDLE_TIME: Duration = Duration::from_secs(30);
+/// Maximum pause that a receiver may request.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Settings {
+    /// Private networks that may be reached, besides public addresses.
+    pub allow: Vec<Cidr>,
+    /// Timeout of one attempt, including the connection.
+    pub timeout: Duration,
+}
+
+impl Settings {
+    /// Reads the rest of a section: the keys that all such channels have.
+    pub(super) fn read(section: &mut Section<'_, '_>) -> Self {
+        let allow = section.texts("allow", str::parse).unwrap_or_default();
+        let timeout = section.text("timeout", timeout).unwrap_or(Duration::from_secs(5));
+        section.finish();
+        Self { allow, timeout }
+    }
+}
+
+/// The receivers of one channel.
+#[derive(Debug)]
+pub(super) struct Receivers {
+    channel: Channel,
+    client: reqwest::Client,
+    address_policy: Arc<AddressPolicy>,
+    timeout: Duration,
+    clock: SharedClock,
+}
+
+impl Receivers {
+    /// Fails if the system's certificates cannot be read.
+    pub(super) fn new(
+        channel: Channel,
+        settings: Settings,
+        clock: SharedClock,
+    ) -> Result<Self, reqwest::Error> {
+        let address_policy = Arc::new(AddressPolicy::new(channel, settings.allow));
+        let client = reqwest::Client::builder()
+            .user_agent(concat!("pd/", env!("CARGO_PKG_VERSION")))
+            .dns_resolver(Arc::new(Resolver::new(Arc::clone(&address_policy))))
+            // A proxy would connect on our behalf, to addresses that it resolves itself.
+            .no_proxy()
+            .redirect(redirect::Policy::none())
+            .http1_only()
+            .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
+            .pool_idle_timeout(IDLE_TIME)
+            // Shorter than the whole attempt: without a connection, nothing was delivered for certain.
+            .connect_timeout(settings.timeout * 2 / 3)
+            .build()?;
+        Ok(Self { channel, client, address_policy, timeout: settings.timeout, clock })
+    }
+
+    /// Maximum time of an attempt.
+    pub(super) fn timeout(&self) -> Duration {
+        self.timeout + ANSWER_REST_MAX
+    }
+
+    /// Posts JSON once; `complete` adds what else the request needs.
+    pub(super) async fn post(
+        &self,
+        address: &str,
+        body: Vec<u8>,
+        complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
+    ) -> Outcome {
+        self.post_explained(address, body, complete, |_| None).await
+    }
+
+    /// Like [`post`](Self::post); `explain` adds to a refusal what its status means with such receivers.
+    pub(super) async fn post_explained(
+        &self,
+        address: &str,
+        body: Vec<u8>,
+        complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
+        explain: impl FnOnce(StatusCode) -> Option<&'static str>,
+    ) -> Outcome {
+        let url = match self.target(address) {
+            Ok(url) => url,
+            Err(reason) => return permanent(&reason),
+        };
+        let request = complete(self.client.post(url).header(CONTENT_TYPE, "application/json")).body(body);
+        let clock = self.clock.as_ref();
+        match within(clock, self.timeout, request.send()).await {
+            Some(Ok(response)) => {
+                let outcome = match (self.response_outcome(&response), explain(response.status())) {
+                    (Outcome::Permanent { reason }, Some(more)) => permanent(&format!("{reason}: {more}")),
+                    (outcome, _) => outcome,
+                };
+                within(clock, ANSWER_REST_MAX, drain(response)).await;
+                outcome
+            }
+            Some(Err(error)) => self.failed(error, address),
+            None => self.unconfirmed(None, &format!("no answer within {} ms", self.timeout.as_millis())),
+        }
+    }
+
+    /// The URL, if it is allowed. A host name is checked when it is resolved.
+    fn target(&self, address: &str) -> Result<Url, String> {
+        // Older releases stored addresses that need normalising.
+        let url = url(address).map_err(|refused| format!("invalid URL: {}", refused.why))?;
+        let url: Url = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
+        let checked = match url.host() {
+            Some(Host::Ipv4(address)) => self.address_policy.check(address.into()),
+            Some(Host::Ipv6(address)) => self.address_policy.check(address.into()),
+            Some(Host::Domain(_)) | None => Ok(()),
+        };
+        checked.map_err(refused)?;
+        Ok(url)
+    }
+
+    fn response_outcome(&self, response: &Response) -> Outcome {
+        let status = response.status();
+        let said = format!("the receiver answered {status}");
+        match status {
+            status if status.is_success() => Outcome::Sent { receipt: status.to_string().into() },
+            status if status.is_redirection() => permanent(&format!("{said}: redirects are not followed")),
+            StatusCode::REQUEST_TIMEOUT
+            | StatusCode::TOO_EARLY
+            | StatusCode::TOO_MANY_REQUESTS
+            | StatusCode::SERVICE_UNAVAILABLE => retry(retry_after(response), &said),
+            status if status.is_client_error() => permanent(&said),
+            // The receiver may have failed after it had accepted the message, or a proxy may have stopped waiting.
+            _ => self.unconfirmed(retry_after(response), &said),
+        }
+    }
+
+    fn failed(&self, error: reqwest::Error, address: &str) -> Outcome {
+        if let Some(refusal) = resolver::refusal(&error) {
+            return permanent(&refused(refusal));
+        }
+        // A URL may contain a password or a token: it is contact data.
+        let error = error.without_url();
+        let reason = text::reason(&causes(&error), address);
+        if error.is_builder() {
+            permanent(&reason)
+        } else if error.is_connect() {
+            retry(None, &reason)
+        } else {
+            self.unconfirmed(None, &reason)
+        }
+    }
+
+    /// The receiver may have accepted the message. It is sent again only if repeats are recognised.
+    fn unconfirmed(&self, after: Option<Duration>, reason: &str) -> Outcome {
+        if self.channel.spec().deduplicates {
+            retry(after, reason)
+        } else {
+            Outcome::Unknown { reason: reason.into() }
+        }
+    }
+}
+
+/// `Retry-After`, if it is in seconds.
+fn retry_after(response: &Response) -> Option<Duration> {
+    let seconds = response.headers().get(RETRY_AFTER)?.to_str().ok()?.trim().parse().ok()?;
+    Some(Duration::from_secs(seconds).min(RETRY_AFTER_MAX))
+}
+
+/// Reads the rest of a short response: a connection with an unread one is closed.
+async fn drain(mut response: Response) {
+    let mut read = 0;
+    while read <= ANSWER_BYTES_MAX
+        && let Ok(Some(chunk)) = response.chunk().await
+    {
+        read += chunk.len();
+    }
+}
+
+fn refused(refused: ForbiddenAddress) -> String {
+    format!("not sent: {refused}")
+}
+
+pub(super) fn permanent(reason: &str) -> Outcome {
+    Outcome::Permanent { reason: reason.into() }
+}
+
+fn retry(after: Option<Duration>, reason: &str) -> Outcome {
+    Outcome::Retry { after, reason: reason.into() }
+}

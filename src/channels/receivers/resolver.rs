@@ -1,0 +1,75 @@
+//! Name resolution which returns only addresses that may be reached.
+//!
+//! The client connects to exactly these, so that a name cannot point elsewhere between the check and the use.
+
+use std::error::Error;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+
+use super::addresses::{AddressPolicy, ForbiddenAddress};
+
+/// The system's resolver, filtered.
+pub(super) struct Resolver {
+    address_policy: Arc<AddressPolicy>,
+}
+
+impl Resolver {
+    pub(super) fn new(address_policy: Arc<AddressPolicy>) -> Self {
+        Self { address_policy }
+    }
+}
+
+impl Resolve for Resolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        let policy = self.address_policy.clone();
+        Box::pin(async move {
+            // The connector sets the port later.
+            let found: Vec<SocketAddr> = tokio::net::lookup_host((name.as_str(), 0)).await?.collect();
+            let reachable = filter(&policy, found)?;
+            Ok(Box::new(reachable.into_iter()) as Addrs)
+        })
+    }
+}
+
+/// The addresses that may be reached; the first refusal if there are others only.
+fn filter(policy: &AddressPolicy, found: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, ForbiddenAddress> {
+    let mut refused = None;
+    let mut reachable = Vec::with_capacity(found.len());
+    for address in found {
+        match policy.check(address.ip()) {
+            Ok(()) => reachable.push(address),
+            Err(refusal) => refused = refused.or(Some(refusal)),
+        }
+    }
+    match refused {
+        Some(refusal) if reachable.is_empty() => Err(refusal),
+        _ => Ok(reachable),
+    }
+}
+
+/// The refusal that caused an error of the HTTP client, if one did.
+pub(super) fn refusal(error: &(dyn Error + 'static)) -> Option<ForbiddenAddress> {
+    std::iter::successors(Some(error), |error| (*error).source())
+        .find_map(|error| error.downcast_ref().copied())
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use super::*;
+    use pd_domain::channel::Channel;
+
+    #[test]
+    fn a_name_with_mixed_addresses_leads_to_the_public_ones_only() {
+        let addresses = |list: &[&str]| list.iter().map(|a| a.parse().unwrap()).collect::<Vec<SocketAddr>>();
+        let reach = AddressPolicy::new(Channel::Webhook, Vec::new());
+        let mixed = addresses(&["10.0.0.1:0", "8.8.8.8:0", "[::1]:0"]);
+        assert_eq!(filter(&reach, mixed), Ok(addresses(&["8.8.8.8:0"])));
+        let private = addresses(&["10.0.0.1:0", "[::1]:0"]);
+        assert_eq!(filter(&reach, private).unwrap_err().address.to_string(), "10.0.0.1");
+        assert_eq!(filter(&reach, Vec::new()), Ok(Vec::new()));
+    }
+}

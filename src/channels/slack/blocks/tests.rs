@@ -1,0 +1,114 @@
+//! What Slack gets, and that it is never more than Slack accepts.
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use std::sync::Arc;
+
+use super::*;
+use pd_domain::incident::StoredEvent;
+use pd_pipeline::notify::fixture;
+
+fn with_event(mut message: Message, event: &Value) -> Message {
+    let about = &mut message.about[0];
+    let event = StoredEvent {
+        address: about.incident.alerts[0].latest,
+        accepted_at: about.incident.created_at,
+        body: event.to_string().into(),
+    };
+    about.events.push(event);
+    message
+}
+
+fn button(action: &str, label: &str) -> Value {
+    json!({
+        "type": "button", "action_id": action, "value": "tokenofone",
+        "text": {"type": "plain_text", "text": label, "emoji": false},
+    })
+}
+
+#[test]
+fn a_page_has_facts_details_links_and_buttons() {
+    let event = json!({
+        "links": [{"href": "https://wiki.example.com/disk?a=1&b=2", "text": "Runbook <!here>"}],
+        "images": [
+            {"src": "https://grafana.internal/1.png", "alt": "inside"},
+            {"src": "https://graphs.example.com/1.png", "alt": "Free space"},
+        ],
+        "payload": {"custom_details": {"free": "1 % of <@U1> & ```"}},
+    });
+    let sent = message(&with_event(fixture::message(), &event), true);
+    assert_eq!(sent["text"], "[#7] disk full on db1");
+    let blocks = sent["blocks"].as_array().unwrap();
+    assert_eq!(blocks[0]["text"]["text"], "🔴 #7 disk full on db1");
+    let facts = blocks[1]["text"]["text"].as_str().unwrap();
+    let expected = "Shop: critical, high urgency, triggered\ndb1, postgres, disk\nSince Mon 5 Jan 2026 08:00";
+    assert!(facts.starts_with(expected), "{facts}");
+    let image = json!({
+        "type": "image", "image_url": "https://graphs.example.com/1.png", "alt_text": "Free space",
+    });
+    assert_eq!(blocks[1]["accessory"], image);
+    assert_eq!(blocks[2]["text"]["text"], "```\nfree: 1 % of &lt;@U1&gt; &amp; ``\u{200b}`\n```");
+    let links = blocks[3]["text"]["text"].as_str().unwrap();
+    assert!(
+        links.starts_with("<https://wiki.example.com/disk?a=1&amp;b=2|Runbook &lt;!here&gt;>"),
+        "{links}"
+    );
+    let mut first = button("acknowledge", "Acknowledge");
+    first["style"] = json!("primary");
+    let open = json!({
+        "type": "button", "action_id": "open", "url": "https://pd.example.com/a/tokenofone",
+        "text": {"type": "plain_text", "text": "Open", "emoji": false},
+    });
+    let rest = [button("escalate", "Escalate"), button("resolve", "Resolve"), button("snooze", "Snooze 1 h")];
+    assert_eq!(blocks[4]["elements"], json!([first, rest[0], rest[1], rest[2], open]));
+    assert_eq!(blocks.len(), 5);
+}
+
+#[test]
+fn buttons_fit_the_state_of_the_incident() {
+    let labels = |status: Status, has_buttons: bool| {
+        let mut page = fixture::message();
+        Arc::make_mut(&mut page.about[0].incident).status = status;
+        let sent = message(&page, has_buttons);
+        let elements = sent["blocks"].as_array().unwrap().last().unwrap()["elements"].clone();
+        let label = |it: &Value| it["text"]["text"].as_str().unwrap().to_owned();
+        elements.as_array().unwrap().iter().map(label).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(labels(Status::Triggered, true), "Acknowledge Escalate Resolve Snooze 1 h Open");
+    assert_eq!(labels(Status::Acknowledged, true), "Escalate Resolve Snooze 1 h Open");
+    assert_eq!(labels(Status::Triggered, false), "Open");
+    let at = fixture::message().at;
+    let reason = pd_domain::incident::ResolveReason::Requested;
+    assert_eq!(labels(Status::Resolved { at, reason }, true), "Open");
+}
+
+#[test]
+fn a_message_is_never_more_than_slack_accepts() {
+    let long = "&<>\"💥 ".repeat(1_000);
+    let lines = vec![long.clone(); 50];
+    let event = json!({
+        "links": (0..50).map(|n| json!({"href": format!("https://a.example/{n}/{}", "x".repeat(900)), "text": long})).collect::<Vec<_>>(),
+        "payload": {"custom_details": {"short": vec!["a & b"; 2_000].join("\n"), "long": lines}},
+    });
+    for count in [0, 1, 9, 200] {
+        let mut page = fixture::message();
+        page.may_repeat = true;
+        page.about = (1..=count).map(|n| fixture::about(n, &long)).collect();
+        if count > 0 {
+            page = with_event(page, &event);
+        }
+        let sent = message(&page, true);
+        let blocks = sent["blocks"].as_array().unwrap();
+        assert!((1..=50).contains(&blocks.len()), "{count}: {}", blocks.len());
+        assert!(sent["text"].as_str().unwrap().chars().count() <= 4_000, "{count}");
+        for block in blocks {
+            let chars = block["text"]["text"].as_str().unwrap_or_default().chars().count();
+            let max = if block["type"] == "header" { 150 } else { 3_000 };
+            assert!(chars <= max && (chars > 0 || block["type"] == "actions"), "{count}: {chars} in {block}");
+        }
+        let all = blocks.last().unwrap()["elements"][0]["text"]["text"] == "Acknowledge all";
+        assert_eq!(all, count > 1, "{count}");
+    }
+    assert!(
+        short(&fixture::message())["text"].as_str().unwrap().ends_with("https://pd.example.com/a/tokenofone")
+    );
+}

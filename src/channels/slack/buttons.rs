@@ -1,0 +1,237 @@
+//! Pressed buttons: requests that Slack signs.
+//!
+//! Slack waits three seconds for the answer, which it gets only once the choice is stored. If that takes longer, it shows a
+//! warning to whoever pressed the button and does not repeat the request. The choice counts all the same, and then the
+//! message shows it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use data_encoding::HEXLOWER_PERMISSIVE;
+use hmac::{Hmac, KeyInit, Mac};
+use pd_base::clock::{SharedClock, within};
+use pd_domain::answer::Choice;
+use serde_json::{Value, json};
+use sha2::Sha256;
+use tokio::sync::{Mutex, mpsc};
+use url::form_urlencoded;
+
+use super::blocks::escape;
+use crate::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Polled, Received};
+use crate::provider_client::ProviderClient;
+
+/// Maximum difference between Slack's clock and ours, in seconds. An older request may be a recorded one.
+const AGE_SECONDS_MAX: u64 = 300;
+const QUEUE_MAX: usize = 64;
+const POLL_TIME: Duration = Duration::from_secs(60);
+
+/// Receives pressed buttons at `/answers/slack`.
+pub(super) struct Buttons {
+    /// Never logged.
+    signing_secret: String,
+    replies: Arc<Replies>,
+    clock: SharedClock,
+}
+
+impl Buttons {
+    pub(super) fn new(signing_secret: String, replies: Arc<Replies>, clock: SharedClock) -> Self {
+        Self { signing_secret, replies, clock }
+    }
+
+    fn is_genuine(&self, callback: &Callback<'_>) -> bool {
+        let header = |name: &str| callback.headers.get(name)?.to_str().ok();
+        let signed = || {
+            let at = header("x-slack-request-timestamp")?;
+            let signature = header("x-slack-signature")?.strip_prefix("v0=")?;
+            let age = (self.clock.now().as_millis() / 1000).abs_diff(at.parse().ok()?);
+            let signature = HEXLOWER_PERMISSIVE.decode(signature.as_bytes()).ok()?;
+            (age <= AGE_SECONDS_MAX).then_some((at, signature))
+        };
+        let Some((at, signature)) = signed() else { return false };
+        let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(self.signing_secret.as_bytes()) else {
+            return false;
+        };
+        mac.update(format!("v0:{at}:").as_bytes());
+        mac.update(callback.body);
+        mac.verify_slice(&signature).is_ok()
+    }
+}
+
+impl Callbacks for Buttons {
+    fn name(&self) -> &'static str {
+        "slack"
+    }
+
+    fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError> {
+        if !self.is_genuine(callback) {
+            return Err(CallbackError::Forged);
+        }
+        let payload = payload(callback.body);
+        let payload =
+            payload.ok_or_else(|| CallbackError::Invalid("there is no `payload` of JSON".to_owned()));
+        Ok(pressed(&payload?))
+    }
+
+    fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse {
+        let payload = payload(callback.body).unwrap_or_default();
+        said.iter().filter_map(|said| Reply::new(&payload, said)).for_each(|reply| self.replies.queue(reply));
+        CallbackResponse::default()
+    }
+}
+
+fn payload(body: &[u8]) -> Option<Value> {
+    let (_, payload) = form_urlencoded::parse(body).find(|(name, _)| name == "payload")?;
+    serde_json::from_str(&payload).ok()
+}
+
+/// The choices in a payload. One that opens a link, or belongs to something else than a message, has none.
+pub(super) fn pressed(payload: &Value) -> Vec<Received> {
+    if payload["type"] != "block_actions" {
+        return Vec::new();
+    }
+    let message = payload["container"]["message_ts"].as_str().unwrap_or_default();
+    let choice = |action: &Value| {
+        let (choice, _) = Choice::parse(action["action_id"].as_str()?)?;
+        let id = format!("slack:{message}:{}", action["action_ts"].as_str()?);
+        Some(Received::Choice { id, token: action["value"].as_str()?.to_owned(), choice })
+    };
+    payload["actions"].as_array().into_iter().flatten().filter_map(choice).collect()
+}
+
+/// A text that only the person who pressed a button sees.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Reply {
+    url: String,
+    text: String,
+}
+
+impl Reply {
+    /// `None`: the message itself will show what was done, as a line that begins with the incident's number.
+    pub(super) fn new(payload: &Value, said: &str) -> Option<Self> {
+        let url = payload["response_url"].as_str()?.to_owned();
+        (!said.starts_with('#')).then(|| Self { url, text: escape(said) })
+    }
+}
+
+/// Sends replies, once each: they only explain why nothing happened.
+pub(super) struct Replies {
+    client: ProviderClient,
+    sender: mpsc::Sender<Reply>,
+    queue: Mutex<mpsc::Receiver<Reply>>,
+    clock: SharedClock,
+}
+
+impl Replies {
+    /// Fails if the system's certificates cannot be read.
+    pub(super) fn new(timeout: Duration, clock: SharedClock) -> Result<Self, String> {
+        let client = ProviderClient::new(timeout, Arc::clone(&clock))?;
+        let (sender, queue) = mpsc::channel(QUEUE_MAX);
+        Ok(Self { client, sender, queue: Mutex::new(queue), clock })
+    }
+
+    /// Drops the reply if too many wait.
+    fn queue(&self, reply: Reply) {
+        if self.sender.try_send(reply).is_err() {
+            tracing::warn!("too many replies wait for Slack; one was dropped");
+        }
+    }
+
+    pub(super) async fn send(&self, reply: Reply) {
+        let body = json!({"response_type": "ephemeral", "replace_original": false, "text": reply.text});
+        let request = self.client.http().post(&reply.url).json(&body);
+        match self.client.ask(request).await {
+            Ok(answer) if answer.status.is_success() => {}
+            Ok(answer) => tracing::warn!(status = %answer.status, "Slack refused a reply"),
+            Err(attempt) => tracing::warn!(?attempt, "a reply did not reach Slack"),
+        }
+    }
+}
+
+/// Receives nothing: this is where the queue is emptied.
+#[async_trait]
+impl Polled for Replies {
+    async fn next(&self) -> Vec<Received> {
+        let mut queue = self.queue.lock().await;
+        if let Some(Some(reply)) = within(&*self.clock, POLL_TIME, queue.recv()).await {
+            self.send(reply).await;
+        }
+        Vec::new()
+    }
+
+    async fn respond(&self, _: &Received, _: &str) {}
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use http::HeaderMap;
+    use pd_base::clock::{Clock, SystemClock};
+
+    use super::*;
+
+    /// Slack's own example of a signature, with its clock.
+    #[test]
+    fn only_slack_can_press_buttons() {
+        #[derive(Debug)]
+        struct At(i64);
+        #[async_trait]
+        impl Clock for At {
+            fn now(&self) -> pd_base::time::Timestamp {
+                pd_base::time::Timestamp::from_millis(self.0 * 1000)
+            }
+            fn monotonic(&self) -> Duration {
+                Duration::ZERO
+            }
+            async fn sleep(&self, _: Duration) {}
+        }
+        let body = "token=xyzz0WbapA4vBCDEFasx0q6G&team_id=T1DC2JH3J&team_domain=testteamnow&channel_id=G8PSS9T3V\
+                    &channel_name=foobar&user_id=U2CERLKJA&user_name=roadrunner&command=%2Fwebhook-collect&text=\
+                    &response_url=https%3A%2F%2Fhooks.slack.com%2Fcommands%2FT1DC2JH3J%2F397700885554%2F96rGlfmibIGlgcZRskXaIFfN\
+                    &trigger_id=398738663015.47445629121.803a0bc887a14d10d2c447fce8b6703c";
+        let signature = "v0=a2114d57b48eac39b9ad189dd8316235a7b4a8d21a10bd27519666489c69b503";
+        let read = |now: i64, at: &str, signature: &str, body: &str| {
+            let replies = Replies::new(POLL_TIME, Arc::new(SystemClock::new())).unwrap();
+            let secret = "8f742231b10e8888abcd99yyyzzz85a5".to_owned();
+            let buttons = Buttons::new(secret, Arc::new(replies), Arc::new(At(now)));
+            let mut headers = HeaderMap::new();
+            headers.insert("x-slack-request-timestamp", at.parse().unwrap());
+            headers.insert("x-slack-signature", signature.parse().unwrap());
+            buttons.read(&Callback { url: "", headers: &headers, body: body.as_bytes() })
+        };
+        let at = 1_531_420_618;
+        // It is genuine, and no button.
+        let invalid = Err(CallbackError::Invalid("there is no `payload` of JSON".to_owned()));
+        assert_eq!(read(at, "1531420618", signature, body), invalid);
+        assert_eq!(read(at + 300, "1531420618", signature, body), invalid);
+        for (now, sent, signature, body) in [
+            (at + 301, "1531420618", signature, body),
+            (at - 301, "1531420618", signature, body),
+            (at, "1531420619", signature, body),
+            (at, "1531420618", &signature[3..], body),
+            (at, "1531420618", "v0=", body),
+            (at, "1531420618", signature, &body[1..]),
+            (at, "now", signature, body),
+        ] {
+            assert_eq!(read(now, sent, signature, body), Err(CallbackError::Forged), "{now} {sent}");
+        }
+    }
+
+    #[test]
+    fn a_pressed_button_is_a_choice() {
+        let payload = |kind: &str, action: &str| {
+            json!({
+                "type": kind, "container": {"type": "message", "message_ts": "1503435956.000247"},
+                "actions": [{"action_id": action, "value": "token", "action_ts": "1503435999.000100"}],
+            })
+        };
+        let id = "slack:1503435956.000247:1503435999.000100".to_owned();
+        let choice = |choice| vec![Received::Choice { id: id.clone(), token: "token".to_owned(), choice }];
+        assert_eq!(pressed(&payload("block_actions", "acknowledge")), choice(Choice::Acknowledge));
+        assert_eq!(pressed(&payload("block_actions", "resolve")), choice(Choice::Resolve));
+        assert_eq!(pressed(&payload("block_actions", "escalate")), choice(Choice::Escalate));
+        assert_eq!(pressed(&payload("block_actions", "open")), vec![]);
+        assert_eq!(pressed(&payload("view_submission", "acknowledge")), vec![]);
+        assert_eq!(pressed(&json!("text")), vec![]);
+    }
+}

@@ -1,0 +1,172 @@
+//! Sends messages to members of a Slack workspace, and changes them later.
+//!
+//! Slack recognises no repeats. So after an error of its servers, or without an answer, a message may have arrived.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::clock::SharedClock;
+use pd_domain::purpose::Purpose;
+use pd_pipeline::notify::transport::{Message, SentMessages, Updated};
+use serde_json::{Value, json};
+
+use super::blocks;
+use super::web_api::{CallError, WebApi, is_about_content};
+use crate::providers::{Attempt, Provider};
+
+/// The pause that Slack asks for between messages in one conversation.
+const PAUSE: Duration = Duration::from_secs(1);
+/// How long a message waits for its turn.
+const TURN_MAX: Duration = Duration::from_secs(4);
+/// Between the conversation and Slack's name for a message, if the message is to be changed later.
+const SEPARATOR: char = ':';
+/// Maximum number of conversations that are remembered.
+const CONVERSATIONS_MAX: usize = 10_000;
+
+pub(super) struct Messenger {
+    api: WebApi,
+    /// Whether answers of buttons arrive.
+    has_buttons: bool,
+    turns: Turns,
+    /// The conversation with each member.
+    conversations: Mutex<BTreeMap<String, String>>,
+    clock: SharedClock,
+}
+
+impl Messenger {
+    pub(super) fn new(api: WebApi, has_buttons: bool, clock: SharedClock) -> Self {
+        Self { api, has_buttons, turns: Turns::default(), conversations: Mutex::default(), clock }
+    }
+
+    /// Returns the conversation and Slack's name for the message.
+    async fn post(&self, message: &Message) -> Result<String, Attempt> {
+        let now = self.clock.monotonic();
+        let wait = self.turns.take(&message.address, now).map_err(|after| Attempt::Unavailable {
+            reason: "Slack accepts one message a second for a person".to_owned(),
+            after: Some(after),
+            todo: None,
+        })?;
+        self.clock.sleep(wait).await;
+        let conversation = self.conversation(&message.address).await?;
+        let complete = |mut body: Value| {
+            body["channel"] = json!(conversation);
+            body["unfurl_links"] = json!(false);
+            body["unfurl_media"] = json!(false);
+            body
+        };
+        let whole = complete(blocks::message(message, self.has_buttons));
+        let posted = match self.api.call("chat.postMessage", &whole).await {
+            Err(CallError::Refused { error, .. }) if is_about_content(&error) => {
+                tracing::warn!(%error, "Slack refused a message; sending a short text instead");
+                self.api.call("chat.postMessage", &complete(blocks::short(message))).await?
+            }
+            posted => posted?,
+        };
+        let text = |name: &str| posted[name].as_str().unwrap_or_default();
+        let is_update = message.about.iter().any(|it| matches!(it.purpose, Purpose::StatusUpdate { .. }));
+        // A status update keeps its text.
+        let separator = if is_update { ' ' } else { SEPARATOR };
+        Ok(format!("{}{separator}{}", text("channel"), text("ts")))
+    }
+
+    /// The conversation of the app with a member, which is opened if there is none. A channel is one itself.
+    async fn conversation(&self, member: &str) -> Result<String, Attempt> {
+        if super::is_channel(member) {
+            return Ok(member.to_owned());
+        }
+        let known = || self.conversations.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(conversation) = known().get(member) {
+            return Ok(conversation.clone());
+        }
+        let unavailable = |reason| Attempt::Unavailable { reason, after: None, todo: None };
+        let opened = self.api.call("conversations.open", &json!({"users": member})).await;
+        let opened = opened.map_err(|error| match error.into() {
+            // No message was sent so far.
+            Attempt::Unknown { reason } => unavailable(reason),
+            attempt => attempt,
+        })?;
+        let Some(conversation) = opened["channel"]["id"].as_str() else {
+            return Err(unavailable("Slack did not name the conversation".to_owned()));
+        };
+        let mut known = known();
+        if known.len() >= CONVERSATIONS_MAX {
+            known.clear();
+        }
+        known.insert(member.to_owned(), conversation.to_owned());
+        Ok(conversation.to_owned())
+    }
+}
+
+#[async_trait]
+impl Provider for Messenger {
+    fn name(&self) -> &str {
+        "slack"
+    }
+
+    async fn send(&self, message: &Message) -> Attempt {
+        match self.post(message).await {
+            Ok(receipt) => Attempt::Sent { receipt },
+            Err(attempt) => attempt,
+        }
+    }
+}
+
+#[async_trait]
+impl SentMessages for Messenger {
+    async fn update(&self, receipt: &str, message: &Message) -> Updated {
+        let Some((conversation, name)) = receipt.split_once(SEPARATOR) else { return Updated::Finally };
+        let mut body = blocks::message(message, self.has_buttons);
+        body["channel"] = json!(conversation);
+        body["ts"] = json!(name);
+        let Err(error) = self.api.call("chat.update", &body).await else { return Updated::Finally };
+        match error.into() {
+            Attempt::Unavailable { after, todo: None, .. } => Updated::Later { after },
+            Attempt::Unknown { .. } => Updated::Later { after: None },
+            Attempt::Unavailable { reason, .. } | Attempt::Refused { reason } => {
+                tracing::warn!(reason, "a message in Slack keeps showing an old state");
+                Updated::Finally
+            }
+            Attempt::Sent { .. } => Updated::Finally,
+        }
+    }
+}
+
+/// When the next message may be sent to each member, in monotonic time. Those in the past are forgotten.
+#[derive(Default)]
+struct Turns(Mutex<BTreeMap<String, Duration>>);
+
+impl Turns {
+    /// How long to wait before the next message; as an error if that is too long.
+    fn take(&self, member: &str, now: Duration) -> Result<Duration, Duration> {
+        let mut next = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        next.retain(|_, at| *at > now);
+        let at = next.get(member).copied().unwrap_or(now);
+        let wait = at.saturating_sub(now);
+        if wait > TURN_MAX {
+            return Err(wait);
+        }
+        next.insert(member.to_owned(), at + PAUSE);
+        Ok(wait)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_gets_one_message_a_second() {
+        let (turns, second) = (Turns::default(), Duration::from_secs);
+        let taken = |member: &str, now| turns.take(member, second(now));
+        for wait in 0..=4 {
+            assert_eq!(taken("U1", 100), Ok(second(wait)));
+        }
+        assert_eq!(taken("U1", 100), Err(second(5)));
+        assert_eq!(taken("U2", 100), Ok(second(0)));
+        assert_eq!(taken("U1", 102), Ok(second(3)));
+        assert_eq!(taken("U1", 200), Ok(second(0)));
+        assert_eq!(turns.0.lock().map(|next| next.len()).ok(), Some(1));
+    }
+}

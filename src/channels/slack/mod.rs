@@ -1,0 +1,166 @@
+//! The Slack channel: direct messages of the team's own Slack app, with buttons that answer them.
+//!
+//! - `messenger`: sends messages, and changes them when their incidents change.
+//! - `blocks`: what they look like.
+//! - `buttons`: pressed buttons that Slack passes on to `/answers/slack`.
+//! - `socket`: the same without a public address, through a connection that `pd` opens.
+//! - `web_api`: the calls.
+
+mod blocks;
+mod buttons;
+mod messenger;
+mod socket;
+mod web_api;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::address::AddressError;
+use pd_base::clock::SharedClock;
+use pd_base::config::{Section, path, url, within};
+use pd_pipeline::notify::transport::{Message, SentMessages};
+use serde_json::Value;
+use url::Url;
+
+use self::buttons::{Buttons, Replies};
+use self::messenger::Messenger;
+use self::socket::Socket;
+use self::web_api::WebApi;
+use super::answers::{Callbacks, Polled};
+use super::provider_client::read_secret;
+use super::providers::Provider;
+
+/// For one request. A message may take three, and has to wait for its turn; all of it must fit into the channel's timeout.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// `[deliver.slack]`
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Settings {
+    /// The file with the bot token of the app.
+    pub token_file: PathBuf,
+    /// The file with the secret that signs requests to `/answers/slack`.
+    pub signing_secret_file: Option<PathBuf>,
+    /// The file with the app-level token, for answers without a public address.
+    pub app_token_file: Option<PathBuf>,
+    /// The address of Slack's Web API.
+    pub url: Url,
+    /// For one request.
+    pub timeout: Duration,
+}
+
+impl Settings {
+    /// `None`: no Slack app is set up.
+    pub(super) fn read(section: &mut Section<'_, '_>) -> Option<Self> {
+        const API: &str = "expected the address of a Web API, such as \"https://slack.com/api\"";
+        let token_file = section.text("token_file", path);
+        let signing_secret_file = section.text("signing_secret_file", path);
+        let app_token_file = section.text("app_token_file", path);
+        let api = section.text("url", |text| url(text, API));
+        let allowed = |text: &str| within(text, Duration::from_millis(100), REQUEST_TIMEOUT, "100ms to 8s");
+        let timeout = section.text("timeout", allowed).unwrap_or(REQUEST_TIMEOUT);
+        section.finish();
+        if section.is_present() && !section.has("token_file") {
+            let hint = "expected `token_file`, a file with the app's bot token (xoxb-…)";
+            section.report_key("token_file", "[deliver.slack] is not complete", hint);
+        }
+        let url = api.or_else(|| Url::parse("https://slack.com/api").ok())?;
+        Some(Self { token_file: token_file?, signing_secret_file, app_token_file, url, timeout })
+    }
+}
+
+/// The id of a member, also from what one copies in Slack: the link to a profile, or a mention.
+pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
+    const HINT: &str = "open the person's profile in Slack, and choose ⋮ and `Copy member ID`";
+    match id_in(text) {
+        Some(id) if id.starts_with(['U', 'W']) => Ok(id.to_owned()),
+        Some(id) if is_channel(id) || id.starts_with('D') => {
+            let why = "it is a conversation, and pages are for one person";
+            Err(AddressError::new(text, "a member of Slack", why, HINT))
+        }
+        _ => Err(AddressError::new(text, "a member of Slack", "it is not an id such as U012AB3CD", HINT)),
+    }
+}
+
+/// The id of a channel, also from its link.
+pub(super) fn check_channel(text: &str) -> Result<String, AddressError> {
+    const HINT: &str = "open the channel's menu in Slack, and choose `Copy link`";
+    let id = id_in(text).filter(|id| is_channel(id)).map(str::to_owned);
+    id.ok_or_else(|| AddressError::new(text, "a channel of Slack", "it is not an id such as C012AB3CD", HINT))
+}
+
+fn is_channel(id: &str) -> bool {
+    id.starts_with(['C', 'G'])
+}
+
+fn id_in(text: &str) -> Option<&str> {
+    let bare = text.trim().trim_matches(['<', '>', '@', '#', '/']);
+    let id = bare.rsplit(['/', '@']).next()?.split(['|', '?', '#']).next()?;
+    let is_id = (9..=24).contains(&id.len())
+        && id.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit())
+        && id.contains(|c: char| c.is_ascii_digit());
+    is_id.then_some(id)
+}
+
+/// The message as Slack shows it.
+pub(super) fn body(message: &Message) -> Value {
+    blocks::message(message, true)
+}
+
+/// What an app can be used for.
+pub(super) struct Services {
+    pub(super) provider: Arc<dyn Provider>,
+    pub(super) callbacks: Option<Arc<dyn Callbacks>>,
+    pub(super) polled: Vec<Arc<dyn Polled>>,
+    pub(super) sent: Arc<dyn SentMessages>,
+}
+
+/// Fails if a secret cannot be read, or the system's certificates.
+pub(super) fn connect(settings: &Settings, clock: &SharedClock) -> Result<Services, String> {
+    let web_api =
+        |token: &Path| WebApi::new(&settings.url, read_secret(token)?, settings.timeout, Arc::clone(clock));
+    let signing_secret = settings.signing_secret_file.as_deref().map(read_secret).transpose()?;
+    let app_api = settings.app_token_file.as_deref().map(web_api).transpose()?;
+    let has_buttons = signing_secret.is_some() || app_api.is_some();
+    let messenger = Messenger::new(web_api(&settings.token_file)?, has_buttons, Arc::clone(clock));
+    let messenger = Arc::new(messenger);
+    let (mut callbacks, mut polled): (_, Vec<Arc<dyn Polled>>) = (None, Vec::new());
+    if let Some(secret) = signing_secret {
+        let replies = Arc::new(Replies::new(settings.timeout, Arc::clone(clock))?);
+        polled.push(Arc::clone(&replies) as Arc<dyn Polled>);
+        let buttons = Buttons::new(secret, replies, Arc::clone(clock));
+        callbacks = Some(Arc::new(buttons) as Arc<dyn Callbacks>);
+    }
+    if let Some(api) = app_api {
+        polled.push(Arc::new(Socket::new(api, settings.timeout, Arc::clone(clock))?));
+    }
+    Ok(Services { provider: Arc::clone(&messenger) as Arc<dyn Provider>, callbacks, polled, sent: messenger })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_are_named_by_what_slack_copies() {
+        for (text, id) in [
+            ("U012AB3CD", Some("U012AB3CD")),
+            (" W012A3CDE ", Some("W012A3CDE")),
+            ("https://acme.slack.com/team/U012AB3CD", Some("U012AB3CD")),
+            ("https://app.slack.com/client/T024BE7LD/user_profile/U012AB3CD/", Some("U012AB3CD")),
+            ("<@U012AB3CD>", Some("U012AB3CD")),
+            ("<@U012AB3CD|ann>", Some("U012AB3CD")),
+            ("", None),
+            ("ann", None),
+            ("@ann", None),
+            ("ULRICHMEIER", None),
+            ("ann@example.com", None),
+            ("U012", None),
+            ("C024BE91L0", None),
+        ] {
+            assert_eq!(check_address(text).ok().as_deref(), id, "{text}");
+        }
+        let refused = check_address("https://acme.slack.com/archives/C024BE91L0").map_err(|error| error.why);
+        assert_eq!(refused, Err("it is a conversation, and pages are for one person".to_owned()));
+    }
+}

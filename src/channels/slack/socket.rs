@@ -1,0 +1,190 @@
+//! Pressed buttons without a public address: Slack passes them on through a WebSocket that `pd` opens ("Socket Mode").
+//!
+//! Several processes may each have one; Slack passes on each button once.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures_util::{SinkExt as _, StreamExt as _};
+use http::StatusCode;
+use pd_base::backoff::Backoff;
+use pd_base::clock::{SharedClock, within};
+use reqwest::header::{CONNECTION, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_VERSION, UPGRADE};
+use reqwest::{Client, Upgraded, redirect};
+use serde_json::{Value, json};
+use tokio::sync::Mutex;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::handshake::client::generate_key;
+use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
+use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
+
+use super::buttons::{Replies, Reply, pressed};
+use super::web_api::{CallError, WebApi};
+use crate::answers::{Polled, Received};
+use crate::http_client::causes;
+use crate::providers::Attempt;
+
+/// Slack sends a ping more often than this, so a longer silence means that the connection is lost.
+const SILENCE_MAX: Duration = Duration::from_secs(55);
+const TEXT_BYTES_MAX: usize = 1024 * 1024;
+/// Pauses after a failure; each is twice as long as the one before.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+
+pub(super) struct Socket {
+    /// With the app-level token.
+    api: WebApi,
+    http: Client,
+    replies: Replies,
+    timeout: Duration,
+    clock: SharedClock,
+    connection: Mutex<Connection>,
+}
+
+#[derive(Default)]
+struct Connection {
+    socket: Option<WebSocketStream<Upgraded>>,
+    /// Number of messages, pings included.
+    received: u64,
+    /// The envelopes of choices that were not answered yet, by the choices' ids.
+    envelopes: BTreeMap<String, Value>,
+    /// Since the last envelope or greeting.
+    failures: u32,
+}
+
+impl Socket {
+    /// Fails if the system's certificates cannot be read.
+    pub(super) fn new(api: WebApi, timeout: Duration, clock: SharedClock) -> Result<Self, String> {
+        let http = Client::builder()
+            .user_agent(concat!("pd/", env!("CARGO_PKG_VERSION")))
+            .redirect(redirect::Policy::none())
+            // Only this version can hand over its connection.
+            .http1_only()
+            .build()
+            .map_err(|error| error.to_string())?;
+        let replies = Replies::new(timeout, Arc::clone(&clock))?;
+        Ok(Self { api, http, replies, timeout, clock, connection: Mutex::default() })
+    }
+
+    async fn open(&self) -> Result<WebSocketStream<Upgraded>, String> {
+        let opened = self.api.call("apps.connections.open", &json!({})).await.map_err(reason)?;
+        let url = opened["url"].as_str().ok_or("Slack did not name an address")?;
+        // HTTP opens the connection: `wss` is `https`.
+        let address = url.strip_prefix("ws").map(|rest| format!("http{rest}"));
+        let key = generate_key();
+        let request = self.http.get(address.ok_or("Slack named an address that is no WebSocket")?);
+        let request = request
+            .header(CONNECTION, "Upgrade")
+            .header(UPGRADE, "websocket")
+            .header(SEC_WEBSOCKET_VERSION, "13")
+            .header(SEC_WEBSOCKET_KEY, &key);
+        let upgraded = async {
+            let response = request.send().await.map_err(|error| causes(&error.without_url()))?;
+            let accept = response.headers().get(SEC_WEBSOCKET_ACCEPT).and_then(|value| value.to_str().ok());
+            if response.status() != StatusCode::SWITCHING_PROTOCOLS
+                || accept != Some(&derive_accept_key(key.as_bytes()))
+            {
+                return Err(format!("Slack answered {} instead of opening a WebSocket", response.status()));
+            }
+            response.upgrade().await.map_err(|error| causes(&error.without_url()))
+        };
+        let upgraded = within(&*self.clock, self.timeout, upgraded).await;
+        let upgraded = upgraded.ok_or("Slack did not open a WebSocket in time")??;
+        let config = WebSocketConfig::default().max_message_size(Some(TEXT_BYTES_MAX));
+        Ok(WebSocketStream::from_raw_socket(upgraded, Role::Client, Some(config)).await)
+    }
+
+    /// Reads until somebody has pressed a button. An error ends the connection.
+    async fn read(&self, connection: &mut Connection) -> Result<Vec<Received>, String> {
+        let Connection { socket, received: heard, envelopes, failures } = connection;
+        let socket = match socket {
+            Some(socket) => socket,
+            None => socket.insert(self.open().await?),
+        };
+        loop {
+            let message = socket.next().await.ok_or("Slack has closed the connection")?;
+            *heard += 1;
+            let Message::Text(text) = message.map_err(|error| error.to_string())? else { continue };
+            *failures = 0;
+            let message: Value = serde_json::from_str(&text).unwrap_or_default();
+            if message["type"] == "disconnect" {
+                let reason = message["reason"].as_str().unwrap_or_default();
+                return Err(format!("Slack ends the connection: {reason}"));
+            }
+            let received = pressed(&message["payload"]);
+            let ids = received.iter().filter_map(|received| match received {
+                Received::Choice { id, .. } => Some(id.clone()),
+                Received::Text { .. } | Received::Question { .. } | Received::Undelivered { .. } => None,
+            });
+            envelopes.extend(ids.map(|id| (id, message.clone())));
+            if !received.is_empty() {
+                return Ok(received);
+            }
+            if message["envelope_id"].is_string() {
+                socket.send(acknowledgement(&message)).await.map_err(|error| error.to_string())?;
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl Polled for Socket {
+    async fn next(&self) -> Vec<Received> {
+        let mut connection = self.connection.lock().await;
+        connection.envelopes.clear();
+        let before = connection.received;
+        let error = match within(&*self.clock, SILENCE_MAX, self.read(&mut connection)).await {
+            Some(Ok(received)) => return received,
+            Some(Err(error)) => error,
+            // Only pings.
+            None if connection.received > before => return Vec::new(),
+            None => "Slack is silent".to_owned(),
+        };
+        connection.socket = None;
+        // Slack renews connections every few hours, which needs no pause.
+        if connection.failures > 0 {
+            tracing::warn!(error, "answers from Slack do not arrive; connecting again");
+            let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX).after(connection.failures - 1);
+            self.clock.sleep(backoff.next_limit()).await;
+        }
+        connection.failures = connection.failures.saturating_add(1);
+        Vec::new()
+    }
+
+    async fn respond(&self, to: &Received, said: &str) {
+        let Received::Choice { id, .. } = to else { return };
+        let mut connection = self.connection.lock().await;
+        let Some(envelope) = connection.envelopes.remove(id) else { return };
+        // The choice is stored, so Slack may forget it.
+        if let Some(socket) = &mut connection.socket
+            && let Err(error) = socket.send(acknowledgement(&envelope)).await
+        {
+            tracing::warn!(%error, "an answer from Slack could not be confirmed");
+        }
+        drop(connection);
+        if let Some(reply) = Reply::new(&envelope["payload"], said) {
+            self.replies.send(reply).await;
+        }
+    }
+}
+
+fn acknowledgement(envelope: &Value) -> Message {
+    Message::text(json!({"envelope_id": envelope["envelope_id"]}).to_string())
+}
+
+fn reason(error: CallError) -> String {
+    match error.into() {
+        Attempt::Unavailable { reason, todo: Some(_), .. } => {
+            format!(
+                "{reason}: `app_token_file` needs an app-level token (xapp-…) with the scope connections:write"
+            )
+        }
+        Attempt::Unavailable { reason, .. } | Attempt::Refused { reason } | Attempt::Unknown { reason } => {
+            reason
+        }
+        Attempt::Sent { receipt } => receipt,
+    }
+}

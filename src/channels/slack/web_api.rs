@@ -1,0 +1,129 @@
+//! Calls of Slack's Web API, and what its errors mean.
+
+use std::time::Duration;
+
+use pd_base::clock::SharedClock;
+use reqwest::StatusCode;
+use reqwest::header::CONTENT_TYPE;
+use serde_json::Value;
+use url::Url;
+
+use crate::provider_client::ProviderClient;
+use crate::providers::Attempt;
+
+pub(super) struct WebApi {
+    client: ProviderClient,
+    url: Url,
+    /// Never logged.
+    token: String,
+}
+
+/// Why a call has no result.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum CallError {
+    /// Slack refused it, by this name: `channel_not_found`.
+    Refused { error: String, after: Option<Duration> },
+    /// There was no usable answer.
+    Failed(Attempt),
+}
+
+impl WebApi {
+    /// `timeout` is for one call. Fails if the system's certificates cannot be read.
+    pub(super) fn new(
+        url: &Url,
+        token: String,
+        timeout: Duration,
+        clock: SharedClock,
+    ) -> Result<Self, String> {
+        Ok(Self { client: ProviderClient::new(timeout, clock)?, url: url.clone(), token })
+    }
+
+    /// Returns the answer of a call that succeeded. Slack answers 200 to others, too.
+    pub(super) async fn call(&self, method: &str, body: &Value) -> Result<Value, CallError> {
+        let url = format!("{}/{method}", self.url.as_str().trim_end_matches('/'));
+        let request = self.client.http().post(url).bearer_auth(&self.token);
+        let request = request.header(CONTENT_TYPE, "application/json; charset=utf-8").body(body.to_string());
+        let answer = self.client.ask(request).await.map_err(CallError::Failed)?;
+        let (json, after) = (answer.json(), answer.retry_after);
+        match (answer.status, json["ok"].as_bool()) {
+            (StatusCode::TOO_MANY_REQUESTS, _) => {
+                Err(CallError::Refused { error: "ratelimited".to_owned(), after })
+            }
+            (_, Some(false)) => {
+                let error = json["error"].as_str().unwrap_or("an error without a name").to_owned();
+                Err(CallError::Refused { error, after })
+            }
+            (StatusCode::OK, Some(true)) => Ok(json),
+            (status, _) => {
+                let reason = format!("Slack answered {status}");
+                Err(CallError::Failed(
+                    if status.is_client_error() || status == StatusCode::SERVICE_UNAVAILABLE {
+                        Attempt::Unavailable { reason, after, todo: None }
+                    } else {
+                        Attempt::Unknown { reason }
+                    },
+                ))
+            }
+        }
+    }
+}
+
+impl From<CallError> for Attempt {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Refused { error, after } => meaning(&error, after),
+            CallError::Failed(attempt) => attempt,
+        }
+    }
+}
+
+/// Whether the text or the form of a message was refused, so that a simpler one may be accepted.
+pub(super) fn is_about_content(error: &str) -> bool {
+    matches!(
+        error,
+        "invalid_blocks"
+            | "invalid_blocks_format"
+            | "invalid_arguments"
+            | "msg_blocks_too_long"
+            | "msg_too_long"
+            | "no_text"
+    )
+}
+
+/// What an error of a method means for a message.
+fn meaning(error: &str, after: Option<Duration>) -> Attempt {
+    let reason = format!("Slack answered {error}");
+    let todo = match error {
+        // The address, or the text.
+        "channel_not_found" | "user_not_found" | "users_not_found" | "user_not_visible" | "user_disabled"
+        | "cannot_dm_bot" | "is_archived" => return Attempt::Refused { reason },
+        content if is_about_content(content) => return Attempt::Refused { reason },
+        // The documents say that a part may have succeeded.
+        "fatal_error" | "internal_error" => return Attempt::Unknown { reason },
+        "missing_scope" | "no_permission" => {
+            "give the Slack app the scopes chat:write and im:write, and install it again"
+        }
+        "invalid_auth"
+        | "not_authed"
+        | "account_inactive"
+        | "token_revoked"
+        | "token_expired"
+        | "not_allowed_token_type" => {
+            "install the Slack app again, put its bot token (xoxb-…) into `token_file`, and restart the server"
+        }
+        "not_in_channel" => "add the Slack app to the conversation",
+        "messages_tab_disabled" => "switch on the Messages Tab of the Slack app, under App Home",
+        "access_denied"
+        | "accesslimited"
+        | "ekm_access_denied"
+        | "enterprise_is_restricted"
+        | "restricted_action"
+        | "team_access_not_granted"
+        | "two_factor_setup_required" => {
+            "ask an administrator of the Slack workspace to let the app send messages"
+        }
+        // `ratelimited`, `service_unavailable` and the like pass by themselves.
+        _ => return Attempt::Unavailable { reason, after, todo: None },
+    };
+    Attempt::Unavailable { reason, after, todo: Some(todo) }
+}

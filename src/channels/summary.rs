@@ -1,0 +1,123 @@
+//! What messages say about an incident in one line: a subject, and the command that the reader most likely wants.
+
+use pd_base::details::one_line;
+use pd_base::time::Timestamp;
+use pd_domain::incident::Status;
+use pd_domain::purpose::Purpose;
+use pd_domain::shift_notice::ShiftNoticeKind;
+use pd_pipeline::notify::transport::{AboutIncident, AboutShift, Message};
+
+use super::text::cut;
+
+/// What a message about no incident says. A test contains the code that confirms a new address.
+pub(super) fn notice_text(message: &Message) -> String {
+    if let Some(shift) = &message.shift {
+        return shift_text(message, shift);
+    }
+    match &message.code {
+        Some(code) => format!("Your code for pd is {code}"),
+        None => "Test message: pd can reach you here".to_owned(),
+    }
+}
+
+fn shift_text(message: &Message, shift: &AboutShift) -> String {
+    let schedule = cut(&one_line(&shift.schedule_name), 60, "...");
+    let at = day_and_time(message, shift.at);
+    let until = shift.until.map(|end| format!(" until {}", day_and_time(message, end))).unwrap_or_default();
+    match shift.kind {
+        ShiftNoticeKind::Start => format!("You are on call for {schedule} from {at}{until}"),
+        ShiftNoticeKind::Test => format!("Test page: you are on call for {schedule} from {at}"),
+        ShiftNoticeKind::End => {
+            let next = shift.next_user.as_deref().map_or_else(|| "nobody".to_owned(), one_line);
+            format!("Your shift for {schedule} ends {at}; {next} takes over")
+        }
+    }
+}
+
+/// In the reader's zone: `tomorrow 09:00`, `Monday 12 January 09:00`.
+fn day_and_time(message: &Message, at: Timestamp) -> String {
+    let (today, then) = (message.zone.civil(message.at).date(), message.zone.civil(at));
+    let format = match then.date() {
+        day if day == today => "today %H:%M",
+        day if today.tomorrow().is_ok_and(|next| next == day) => "tomorrow %H:%M",
+        _ => "%A %-d %B %H:%M",
+    };
+    then.strftime(format).to_string()
+}
+
+/// Where the reader confirms that a test has arrived.
+pub(super) fn confirm_url(message: &Message) -> Option<String> {
+    let token = message.token.as_ref().filter(|_| message.code.is_some() || message.is_shift_test)?;
+    Some(format!("{}/a/{token}", message.public_url))
+}
+
+/// The same text with that link, for channels that have only one line.
+pub(super) fn notice_line(message: &Message) -> String {
+    let confirm = confirm_url(message).map(|url| format!(". To confirm it, open {url}"));
+    notice_text(message) + &confirm.unwrap_or_default()
+}
+
+/// The first incident's title, and how many others there are.
+pub(super) fn subject(message: &Message, chars_max: usize) -> String {
+    let Some(about) = message.about.first() else { return notice_text(message) };
+    let more = match message.about.len() {
+        0 | 1 => String::new(),
+        several => format!(" (and {} more)", several - 1),
+    };
+    let title = one_line(&about.incident.title);
+    let named = format!("[#{}] {}{title}", about.incident.number, kind(about));
+    format!("{}{more}", cut(&named, chars_max.saturating_sub(more.len()), "…"))
+}
+
+/// What a title begins with if the reader is not simply to respond.
+pub(super) fn kind(about: &AboutIncident) -> &'static str {
+    match about.purpose {
+        // By the status at the time of sending: it may have changed again.
+        Purpose::StatusChange | Purpose::Post => match about.incident.status {
+            Status::Triggered => "",
+            Status::Acknowledged => "Acknowledged: ",
+            Status::Resolved { .. } => "Resolved: ",
+        },
+        Purpose::Responder => "Help wanted: ",
+        Purpose::Reminder => "Reminder: ",
+        Purpose::StatusUpdate { .. } => "Update: ",
+        Purpose::Triggered
+        | Purpose::Escalated
+        | Purpose::Unacknowledged
+        | Purpose::Reassigned
+        | Purpose::Reopened
+        | Purpose::Event(_)
+        | Purpose::Shift(_)
+        | Purpose::Ping => "",
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct SuggestedCommand {
+    /// What it does: `Acknowledge`.
+    pub(super) label: &'static str,
+    /// The same in a narrow column: `ack`.
+    pub(super) short_label: &'static str,
+    pub(super) command: String,
+}
+
+/// The command that the reader most likely wants.
+pub(super) fn suggested_command(about: &AboutIncident) -> Option<SuggestedCommand> {
+    let (label, short_label, command) = match about.purpose {
+        Purpose::StatusUpdate { .. }
+        | Purpose::Event(_)
+        | Purpose::Ping
+        | Purpose::StatusChange
+        | Purpose::Post
+        | Purpose::Shift(_) => return None,
+        Purpose::Responder => ("Help", "help", "responder join"),
+        Purpose::Reminder => ("Resolve", "resolve", "resolve"),
+        Purpose::Triggered
+        | Purpose::Escalated
+        | Purpose::Unacknowledged
+        | Purpose::Reassigned
+        | Purpose::Reopened => ("Acknowledge", "ack", "ack"),
+    };
+    let command = format!("pd {command} {}", about.incident.number);
+    Some(SuggestedCommand { label, short_label, command })
+}

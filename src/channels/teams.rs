@@ -1,0 +1,261 @@
+//! The Microsoft Teams channel: Adaptive Cards, posted to the URL of a workflow, which passes them on to a chat or a channel.
+//!
+//! A workflow accepts a card before it posts it, and recognises no repeats. All text is in runs, which have no formatting
+//! signs, so what users and monitoring wrote needs no escaping.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::address::{self, AddressError};
+use pd_base::clock::SharedClock;
+use pd_base::details::{Part, parts};
+use pd_domain::channel::Channel;
+use pd_domain::incident::Status;
+use pd_domain::user::Urgency;
+use pd_pipeline::notify::transport::{AboutIncident, Message, Outcome, Transport};
+use reqwest::StatusCode;
+use serde_json::{Value, json};
+use url::Url;
+
+use super::content::{Content, IncidentContent, more};
+use super::receivers::{Receivers, Settings};
+use super::text::cut;
+
+/// Teams accepts about 28 KB, but counts more than the text that is sent.
+const CARD_BYTES_MAX: usize = 20_000;
+/// Attempts to stay below it: how many bytes of details the card has.
+const DETAILS_BYTES: [usize; 7] = [8_000, 4_000, 2_000, 1_000, 500, 250, 0];
+/// Teams shows at most six buttons.
+const INCIDENTS_MAX: usize = 6;
+const TITLE_CHARS_MAX: usize = 150;
+const LINE_CHARS_MAX: usize = 1_000;
+
+/// The URL that Teams shows when a workflow is created.
+pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
+    const HINT: &str = "create a workflow in Teams from `Send webhook alerts to a chat`, and copy its URL";
+    let refused = |why| Err(AddressError::new(text, "the URL of a Teams workflow", why, HINT));
+    let plain = address::url(text)?;
+    let Ok(url) = Url::parse(&plain) else { return refused("it is no URL") };
+    let host = url.host_str().unwrap_or_default();
+    if host == "outlook.office.com" || host.ends_with(".webhook.office.com") {
+        return refused("it belongs to a connector, which Microsoft has retired");
+    }
+    let is_signed = url.query_pairs().any(|(name, value)| name == "sig" && !value.is_empty());
+    if is_signed { Ok(plain) } else { refused("its end is missing: `sig=` and a signature") }
+}
+
+#[derive(Debug)]
+pub struct Teams(Receivers);
+
+impl Teams {
+    /// Fails if the system's certificates cannot be read.
+    pub fn new(settings: Settings, clock: SharedClock) -> Result<Self, reqwest::Error> {
+        Receivers::new(Channel::Teams, settings, clock).map(Self)
+    }
+}
+
+#[async_trait]
+impl Transport for Teams {
+    fn timeout(&self) -> Duration {
+        self.0.timeout()
+    }
+
+    async fn send(&self, message: &Message) -> Outcome {
+        let body = body(message).to_string().into_bytes();
+        self.0.post_explained(&message.address, body, |request| request, todo).await
+    }
+}
+
+/// What an administrator can do about a refusal.
+fn todo(status: StatusCode) -> Option<&'static str> {
+    match status {
+        StatusCode::BAD_REQUEST => {
+            Some("the workflow may be switched off, which Microsoft does if it is not used")
+        }
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
+            Some("let anyone trigger the workflow, and copy its URL again")
+        }
+        StatusCode::NOT_FOUND | StatusCode::GONE => {
+            Some("the workflow was deleted, or its owner has left: create a new one")
+        }
+        _ => None,
+    }
+}
+
+/// With as many details as fit.
+pub(super) fn body(message: &Message) -> Value {
+    let content = Content::of(message);
+    let card = |details| {
+        json!({"type": "message", "attachments": [{
+            "contentType": "application/vnd.microsoft.card.adaptive",
+            "contentUrl": null,
+            "content": card(message, &content, details),
+        }]})
+    };
+    let fits = |card: &Value| card.to_string().len() <= CARD_BYTES_MAX;
+    DETAILS_BYTES.into_iter().map(card).find(fits).unwrap_or_else(|| card(0))
+}
+
+fn card(message: &Message, content: &Content, details_bytes: usize) -> Value {
+    let mut body: Vec<Value> = content.duplicate.into_iter().map(|text| line(text, "Default")).collect();
+    if content.incidents.is_empty() {
+        body.extend([
+            line(&content.headline, "Default"),
+            line(&content.plain(details_bytes.max(1000)), "Default"),
+        ]);
+    }
+    let shown = content.incidents.len().min(INCIDENTS_MAX);
+    let is_custom = content.custom.is_some();
+    if is_custom {
+        body = content.plain(details_bytes).lines().map(|text| line(text, "None")).collect();
+    }
+    for (about, incident) in message.about.iter().zip(&content.incidents).take(shown).filter(|_| !is_custom) {
+        body.extend(section(about, incident, details_bytes / shown));
+    }
+    if content.incidents.len() > shown && !is_custom {
+        body.push(line(&more(content.incidents.len() - shown), "Default"));
+    }
+    let action = |incident: &IncidentContent| {
+        let label = incident.answer_label();
+        let title = if shown == 1 { label } else { format!("{label} #{}", incident.number) };
+        json!({"type": "Action.OpenUrl", "title": title, "url": incident.url})
+    };
+    json!({
+        "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
+        "type": "AdaptiveCard",
+        "version": "1.4",
+        "fallbackText": content.headline,
+        "msteams": {"width": "Full"},
+        "body": body,
+        "actions": content.incidents.iter().take(shown).map(action).collect::<Vec<_>>(),
+    })
+}
+
+fn section(about: &AboutIncident, incident: &IncidentContent, details_bytes: usize) -> Vec<Value> {
+    let style = match (&about.incident.status, about.incident.urgency) {
+        (Status::Triggered, Urgency::High) => "attention",
+        (Status::Triggered, Urgency::Low) => "warning",
+        (Status::Acknowledged, _) => "accent",
+        (Status::Resolved { .. }, _) => "good",
+    };
+    let title = format!("#{} {}{}", incident.number, incident.kind, incident.title);
+    let title = cut(&title, TITLE_CHARS_MAX, "…");
+    let title = json!({"type": "TextRun", "text": title, "weight": "Bolder", "size": "Large"});
+    let urgency = match incident.severity {
+        "" => incident.urgency.to_owned(),
+        severity => format!("{}, {severity}", incident.urgency),
+    };
+    let facts = [
+        ("Service", incident.service.as_str()),
+        ("Where", &incident.place),
+        ("Urgency", &urgency),
+        ("Status", incident.status),
+        ("Since", &incident.since),
+        ("Why you", incident.why.as_deref().unwrap_or_default()),
+    ];
+    let fact = |(name, value): (&str, &str)| {
+        let name = json!({"type": "TextRun", "text": format!("{name}: "), "weight": "Bolder"});
+        block(vec![name, json!({"type": "TextRun", "text": cut(value, LINE_CHARS_MAX, "…")})], "None")
+    };
+    let mut section = vec![json!({
+        "type": "Container", "style": style, "bleed": true, "items": [block(vec![title], "Default")],
+    })];
+    section.extend(facts.into_iter().filter(|(_, value)| !value.is_empty()).map(fact));
+    let details = incident.details(details_bytes);
+    let lines = details.lines().filter(|line| !line.is_empty()).enumerate();
+    section.extend(lines.map(|(n, text)| line(text, if n == 0 { "Medium" } else { "None" })));
+    section
+}
+
+/// A line of text, whose links can be followed.
+fn line(text: &str, spacing: &str) -> Value {
+    let run = |part: &Part<'_>| match part {
+        Part::Text(text) => json!({"type": "TextRun", "text": text}),
+        Part::Link(url) => {
+            json!({"type": "TextRun", "text": url, "selectAction": {"type": "Action.OpenUrl", "url": url}})
+        }
+    };
+    block(parts(text).iter().map(run).collect(), spacing)
+}
+
+fn block(runs: Vec<Value>, spacing: &str) -> Value {
+    json!({"type": "RichTextBlock", "inlines": runs, "spacing": spacing})
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use pd_domain::incident::StoredEvent;
+    use pd_pipeline::notify::fixture;
+
+    use super::*;
+
+    #[test]
+    fn addresses_are_urls_of_workflows() {
+        let new = "https://default1a2b.3c.environment.api.powerplatform.com:443/powerautomate/automations/direct/\
+                   workflows/4d5e/triggers/manual/paths/invoke?api-version=1&sp=%2Ftriggers%2Fmanual%2Frun&sv=1.0&sig=aB-c_1";
+        let old =
+            "https://prod-05.westeurope.logic.azure.com:443/workflows/6f/triggers/manual/paths/invoke?sig=x";
+        for (text, kept) in [
+            (new, true),
+            (old, true),
+            (&new[..new.len() - 6], false),
+            (new.split('?').next().unwrap(), false),
+            ("https://acme.webhook.office.com/webhookb2/1@2/IncomingWebhook/3/4?sig=x", false),
+            ("ann", false),
+        ] {
+            assert_eq!(check_address(text).ok().as_deref(), kept.then_some(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_card_shows_an_incident_in_its_colour() {
+        let mut message = fixture::message();
+        message.about[0].incident = {
+            let mut incident = (*message.about[0].incident).clone();
+            incident.title = "disk **full** [x](https://evil.example)".into();
+            incident.into()
+        };
+        message.about[0].events = vec![StoredEvent {
+            address: message.about[0].incident.alerts[0].latest,
+            accepted_at: message.about[0].incident.created_at,
+            body: json!({"payload": {"custom_details": {"free": "1 %", "graph": "https://g.example/d?a=b"}}})
+                .to_string()
+                .into(),
+        }];
+        let card = &body(&message)["attachments"][0]["content"];
+        assert_eq!(card["body"][0]["style"], "attention");
+        // Runs show signs as they are.
+        let title = &card["body"][0]["items"][0]["inlines"][0];
+        assert_eq!(
+            (&title["type"], &title["text"]),
+            (&json!("TextRun"), &json!("#7 disk **full** [x](https://evil.example)"))
+        );
+        let link =
+            card["body"].as_array().unwrap().last().unwrap()["inlines"].as_array().unwrap().last().unwrap();
+        assert_eq!(link["selectAction"]["url"], "https://g.example/d?a=b");
+        let answer = json!([{"type": "Action.OpenUrl", "title": "To acknowledge", "url": "https://pd.example.com/a/tokenofone"}]);
+        assert_eq!(card["actions"], answer);
+    }
+
+    #[test]
+    fn a_card_fits_whatever_it_is_about() {
+        let mut message = fixture::message();
+        let event = StoredEvent {
+            address: message.about[0].incident.alerts[0].latest,
+            accepted_at: message.about[0].incident.created_at,
+            body: json!({"payload": {"custom_details": vec!["\"ü\"\nx"; 5_000].join("\n")}})
+                .to_string()
+                .into(),
+        };
+        for count in [1, 5, 50] {
+            message.about = (1..=count).map(|n| fixture::about(n, &"💥\"".repeat(500))).collect();
+            message.about.iter_mut().for_each(|about| about.events = vec![event.clone(); 3]);
+            let body = body(&message);
+            assert!(body.to_string().len() <= CARD_BYTES_MAX, "{count}: {}", body.to_string().len());
+            let text = body.to_string();
+            assert_eq!(text.contains("And 44 more"), count == 50, "{count}");
+            assert!(text.contains("ü"), "{count}");
+        }
+    }
+}

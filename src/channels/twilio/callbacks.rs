@@ -1,0 +1,253 @@
+//! What Twilio calls `/answers/twilio` for: text messages and pressed keys, and reports of what did not arrive.
+
+use pd_domain::channel::Channel;
+use pd_domain::event::ellipsis;
+use url::form_urlencoded;
+
+use super::errors::failure;
+use super::keys::Keys;
+use super::sms::fitting;
+use super::voice::{ask, escape, key_url, response, say};
+use super::{NAME, signature};
+use crate::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
+
+/// Words by which recipients control whether Twilio may write to them; Twilio answers these itself.
+const CONTROL_WORDS: [&str; 12] = [
+    "STOP",
+    "STOPALL",
+    "UNSUBSCRIBE",
+    "CANCEL",
+    "END",
+    "QUIT",
+    "REVOKE",
+    "OPTOUT",
+    "START",
+    "UNSTOP",
+    "HELP",
+    "INFO",
+];
+
+pub(super) struct SignedCallbacks {
+    /// The account's. Never logged.
+    token: String,
+}
+
+impl SignedCallbacks {
+    pub(super) fn new(token: String) -> Self {
+        Self { token }
+    }
+}
+
+/// The fields of a request: those of its form, and those that `pd` gave the URL.
+struct Fields {
+    form: Vec<(String, String)>,
+    query: Vec<(String, String)>,
+}
+
+impl Fields {
+    fn of(callback: &Callback<'_>) -> Self {
+        let read = |text: &[u8]| form_urlencoded::parse(text).into_owned().collect();
+        let query = callback.url.split_once('?').map_or("", |(_, query)| query);
+        Self { form: read(callback.body), query: read(query.as_bytes()) }
+    }
+
+    /// Empty if there is none.
+    fn get(&self, name: &str) -> &str {
+        let mut all = self.form.iter().chain(&self.query);
+        all.find(|(it, _)| it == name).map_or("", |(_, value)| value)
+    }
+}
+
+impl Callbacks for SignedCallbacks {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError> {
+        let fields = Fields::of(callback);
+        let signed = callback.headers.get(signature::HEADER).and_then(|value| value.to_str().ok());
+        if !signature::is_valid(&self.token, callback.url, &fields.form, signed.unwrap_or_default()) {
+            return Err(CallbackError::Forged);
+        }
+        let received = match (fields.get("MessageSid"), fields.get("CallSid")) {
+            ("", "") => return Err(CallbackError::Invalid("neither a message nor a call".to_owned())),
+            ("", call) => answer_of_call(&fields, call),
+            (sid, _) => match fields.get("MessageStatus") {
+                "" | "receiving" | "received" => incoming(sid, fields.get("From"), fields.get("Body")),
+                status => report(&fields, sid, status),
+            },
+        };
+        Ok(received.into_iter().collect())
+    }
+
+    fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse {
+        let fields = Fields::of(callback);
+        let said = said.join("\n");
+        let verbs = match (fields.get("CallSid"), fields.get("Digits")) {
+            ("", _) if said.is_empty() => String::new(),
+            ("", _) => {
+                let text = fitting(|chars| ellipsis(&said, chars).to_string());
+                format!("<Message>{}</Message>", escape(&text))
+            }
+            (_, "") if fields.get("Direction") == "inbound" => {
+                say("Nobody takes calls at this number. It calls when an incident needs you. Goodbye.")
+            }
+            (_, "") => String::new(),
+            (_, digits) => {
+                let keys = Keys::named(fields.get("keys"));
+                let said = ellipsis(&said.replace('#', "incident "), 500);
+                let goodbye = say("Goodbye.");
+                if keys.choice(digits).is_some() {
+                    format!("{}{goodbye}", say(&said))
+                } else {
+                    let report_url = callback.url.split("&keys=").next().unwrap_or_default();
+                    let question = ask(&key_url(report_url, keys), &format!("{said}. {}", keys.menu()));
+                    format!("{question}{goodbye}")
+                }
+            }
+        };
+        CallbackResponse { content_type: "text/xml", body: response(&verbs) }
+    }
+}
+
+/// A text message that somebody wrote; `None`: it is for Twilio.
+pub(super) fn incoming(sid: &str, from: &str, text: &str) -> Option<Received> {
+    if CONTROL_WORDS.contains(&text.trim().to_uppercase().as_str()) {
+        return None;
+    }
+    let (id, from, text) = (sid.to_owned(), from.to_owned(), text.to_owned());
+    Some(Received::Text { id, channel: Channel::Sms, from, text })
+}
+
+fn answer_of_call(fields: &Fields, sid: &str) -> Option<Received> {
+    let token = fields.get("token").to_owned();
+    match fields.get("Digits") {
+        "" => report(fields, sid, fields.get("CallStatus")),
+        digits => Some(match Keys::named(fields.get("keys")).choice(digits) {
+            Some(choice) => Received::Choice { id: format!("{sid}:{digits}"), token, choice },
+            None => Received::Question { token },
+        }),
+    }
+}
+
+fn report(fields: &Fields, sid: &str, status: &str) -> Option<Received> {
+    let reason = failure(status, fields.get("AnsweredBy"), fields.get("ErrorCode").parse().ok())?;
+    // Replies have no token, since nothing follows from their loss.
+    let token = Some(fields.get("token")).filter(|token| !token.is_empty())?.to_owned();
+    Some(Received::Undelivered { token, receipt: sid.to_owned(), reason })
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use aws_lc_rs::hmac;
+    use base64::Engine as _;
+    use http::HeaderMap;
+    use pd_domain::answer::Choice;
+
+    use super::*;
+
+    const TOKEN: &str = "1234567890abcdef";
+
+    /// What is passed on, and what Twilio is told to do with `said`.
+    fn call(query: &str, form: &[(&str, &str)], said: &[&str]) -> (Vec<Received>, String) {
+        let url = format!("https://pd.example.com/answers/twilio{query}");
+        let mut sorted = form.to_vec();
+        sorted.sort_unstable();
+        let signed = sorted.iter().fold(url.clone(), |text, (name, value)| text + name + value);
+        let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, TOKEN.as_bytes());
+        let signature = base64::prelude::BASE64_STANDARD.encode(hmac::sign(&key, signed.as_bytes()));
+        let mut headers = HeaderMap::new();
+        headers.insert(signature::HEADER, signature.parse().unwrap());
+        let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+        let callback = Callback { url: &url, headers: &headers, body: body.as_bytes() };
+        let callbacks = SignedCallbacks::new(TOKEN.to_owned());
+        let other = SignedCallbacks::new("another".to_owned());
+        assert_eq!(other.read(&callback), Err(CallbackError::Forged));
+        let said: Vec<_> = said.iter().map(|&text| text.to_owned()).collect();
+        (callbacks.read(&callback).unwrap(), callbacks.respond(&callback, &said).body)
+    }
+
+    #[test]
+    fn texts_are_passed_on_and_answered() {
+        let text =
+            |body| [("MessageSid", "SM1"), ("SmsStatus", "received"), ("From", "+49170"), ("Body", body)];
+        let (received, response) = call("", &text("4"), &["#7 a<b: acknowledged by you"]);
+        let (id, from) = ("SM1".to_owned(), "+49170".to_owned());
+        assert_eq!(received, [Received::Text { id, channel: Channel::Sms, from, text: "4".to_owned() }]);
+        assert!(response.contains("<Message>#7 a&lt;b: acknowledged by you</Message>"), "{response}");
+        for word in ["STOP", " stop ", "Help"] {
+            let (received, response) = call("", &text(word), &[]);
+            assert_eq!(received, [], "{word}");
+            assert!(response.ends_with("<Response></Response>"), "{response}");
+        }
+    }
+
+    #[test]
+    fn keys_are_choices_or_questions() {
+        let call = |keys: &str, digits| {
+            let form = [("CallSid", "CA1"), ("CallStatus", "in-progress"), ("Digits", digits)];
+            let (mut received, response) = call(&format!("?token=t&keys={keys}"), &form, &["#7 disk full"]);
+            (received.remove(0), response)
+        };
+        for (keys, digits, expected) in [
+            ("page", "4", Some(Choice::Acknowledge)),
+            ("page", "6", Some(Choice::Resolve)),
+            ("page", "8", Some(Choice::Escalate)),
+            ("request", "4", Some(Choice::Join)),
+            ("request", "6", Some(Choice::Decline)),
+            ("page", "0", None),
+            ("page", "*", None),
+            ("request", "8", None),
+        ] {
+            let (received, response) = call(keys, digits);
+            let (id, token) = (format!("CA1:{digits}"), "t".to_owned());
+            let is_question = expected.is_none();
+            assert_eq!(
+                received,
+                match expected {
+                    Some(choice) => Received::Choice { id, token, choice },
+                    None => Received::Question { token },
+                }
+            );
+            assert!(response.contains("<Say>incident 7 disk full"), "{response}");
+            let again = format!("action=\"https://pd.example.com/answers/twilio?token=t&amp;keys={keys}\"");
+            assert_eq!(response.contains(&again), is_question, "{response}");
+        }
+    }
+
+    #[test]
+    fn reports_name_what_did_not_arrive() {
+        for (query, form, expected) in [
+            ("?token=t", vec![("MessageSid", "S1"), ("MessageStatus", "delivered")], None),
+            (
+                "?token=t",
+                vec![("MessageSid", "S1"), ("MessageStatus", "undelivered"), ("ErrorCode", "30005")],
+                Some("not delivered: the number does not exist"),
+            ),
+            ("", vec![("MessageSid", "S1"), ("MessageStatus", "undelivered")], None),
+            ("?token=t", vec![("CallSid", "S1"), ("CallStatus", "completed")], None),
+            ("?token=t", vec![("CallSid", "S1"), ("CallStatus", "busy")], Some("busy")),
+            (
+                "?token=t",
+                vec![("CallSid", "S1"), ("AnsweredBy", "machine_start")],
+                Some("an answering machine took the call"),
+            ),
+        ] {
+            let expected = expected.map(|reason| Received::Undelivered {
+                token: "t".to_owned(),
+                receipt: "S1".to_owned(),
+                reason: reason.to_owned(),
+            });
+            assert_eq!(call(query, &form, &[]).0, expected.into_iter().collect::<Vec<_>>(), "{form:?}");
+        }
+    }
+
+    #[test]
+    fn a_call_to_the_number_is_answered() {
+        let form = [("CallSid", "CA2"), ("CallStatus", "ringing"), ("Direction", "inbound")];
+        let (received, response) = call("", &form, &[]);
+        assert_eq!(received, []);
+        assert!(response.contains("Nobody takes calls"), "{response}");
+    }
+}

@@ -1,0 +1,196 @@
+//! What Twilio's answers and error codes mean: whether it accepted a message, and who can change what.
+
+use std::time::Duration;
+
+use reqwest::StatusCode;
+
+use crate::provider_client::Answer;
+use crate::providers::Attempt;
+
+/// What stands in the way.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Cause {
+    /// The recipient's number; another provider would fail, too.
+    Address,
+    /// Something that an administrator has to change.
+    Account(&'static str),
+    /// Too much at once.
+    Limit,
+}
+
+const LOGIN: &str = "check `account`, `token_file`, `key` and `secret_file` in [deliver.twilio]";
+const BALANCE: &str = "top up the Twilio account, or activate it again in Twilio's console";
+const TRIAL: &str = "upgrade the Twilio trial account, or verify the number in Twilio's console";
+const FROM: &str =
+    "set `from` and `voice_from` in [deliver.twilio] to numbers of this Twilio account that can send there";
+const SERVICE: &str =
+    "check the messaging service in `from` of [deliver.twilio]: it needs a number that can send";
+const COUNTRY: &str =
+    "allow messages and calls to this country in the geographic permissions of Twilio's console";
+const CALLBACK: &str =
+    "set `public_url` to an address that Twilio can call, or `callbacks = false` in [deliver.twilio]";
+const DAY: &str = "ask Twilio for a higher daily limit";
+const OTHER: &str = "look the error up at https://www.twilio.com/docs/api/errors";
+
+fn cause(code: u64) -> Cause {
+    match code {
+        // Not valid, not reachable, a landline, a premium number, or unsubscribed.
+        21201
+        | 21211
+        | 21214
+        | 21217
+        | 21265
+        | 21266
+        | 21267
+        | 21407
+        | 21610
+        | 21614
+        | 21635
+        | 30003..=30006 => Cause::Address,
+        20003 | 20404 => Cause::Account(LOGIN),
+        10001 | 20005 | 30002 | 90010 => Cause::Account(BALANCE),
+        21219 | 21608 => Cause::Account(TRIAL),
+        21210 | 21212 | 21213 | 21601 | 21603 | 21606 | 21612 | 21659 | 21660 | 21661 => Cause::Account(FROM),
+        21701..=21705 => Cause::Account(SERVICE),
+        21215 | 21408 => Cause::Account(COUNTRY),
+        21205 | 21502 | 21609 => Cause::Account(CALLBACK),
+        63038 => Cause::Account(DAY),
+        10004 | 14107 | 20429 | 21611 => Cause::Limit,
+        _ => Cause::Account(OTHER),
+    }
+}
+
+/// What became of a request for a message or a call.
+pub(super) fn outcome(answer: &Answer) -> Attempt {
+    let body = answer.json();
+    let text = |key: &str| body[key].as_str().unwrap_or_default();
+    if answer.status.is_success() {
+        return match text("sid") {
+            "" => Attempt::Unknown { reason: format!("{}, without the message's SID", answer.status) },
+            sid => Attempt::Sent { receipt: sid.to_owned() },
+        };
+    }
+    let code = body["code"].as_u64();
+    let reason = match (text("message"), code) {
+        ("", _) => answer.status.to_string(),
+        (message, Some(code)) => format!("{} ({code})", message.trim_end_matches('.')),
+        (message, None) => message.to_owned(),
+    };
+    let unavailable =
+        |after: Option<Duration>, todo| Attempt::Unavailable { reason: reason.clone(), after, todo };
+    match answer.status {
+        // Never processed, as Twilio documents.
+        StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {
+            unavailable(answer.retry_after, None)
+        }
+        // Twilio warns that the message may have been sent.
+        status if status.is_server_error() => Attempt::Unknown { reason },
+        StatusCode::UNAUTHORIZED => unavailable(None, Some(LOGIN)),
+        _ => match code.map_or(Cause::Account(OTHER), cause) {
+            Cause::Address if code == Some(21610) => Attempt::Refused {
+                reason: format!("{reason}: text START to the number that messages come from"),
+            },
+            Cause::Address => Attempt::Refused { reason },
+            Cause::Account(todo) => unavailable(None, Some(todo)),
+            Cause::Limit => unavailable(answer.retry_after, None),
+        },
+    }
+}
+
+/// Why a message or a call did not reach its recipient; `None`: it may have.
+pub(super) fn failure(status: &str, answered_by: &str, code: Option<u64>) -> Option<String> {
+    if answered_by.starts_with("machine") || answered_by == "fax" {
+        return Some("an answering machine took the call".to_owned());
+    }
+    let status = match status {
+        "undelivered" => "not delivered",
+        "failed" => "failed",
+        "canceled" => "cancelled",
+        "busy" => "busy",
+        "no-answer" => "nobody answered the call",
+        _ => return None,
+    };
+    let why = match code {
+        None => return Some(status.to_owned()),
+        Some(30001 | 30036) => "it waited too long",
+        Some(30002) => "the Twilio account is suspended",
+        Some(30003) => "the phone is off or out of reach",
+        Some(30004) => "the recipient or the carrier blocks messages",
+        Some(30005) => "the number does not exist",
+        Some(30006) => "a landline, or an unreachable carrier",
+        Some(30007) => "the carrier takes it for spam",
+        Some(30034) => "the sender's number is not registered with the carriers",
+        Some(code) => return Some(format!("{status} (Twilio's error {code})")),
+    };
+    Some(format!("{status}: {why}"))
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn answer(status: u16, body: &serde_json::Value) -> Answer {
+        let status = StatusCode::from_u16(status).unwrap();
+        let (retry_after, body) = (Some(Duration::from_secs(7)), body.to_string().into_bytes());
+        Answer { status, retry_after, body, ..Answer::default() }
+    }
+
+    #[test]
+    fn each_answer_has_one_meaning() {
+        let after = Some(Duration::from_secs(7));
+        for (status, code, expected) in [
+            (400, 21211, "refused"),
+            (400, 21610, "refused"),
+            (400, 21614, "refused"),
+            (401, 20003, LOGIN),
+            (404, 20404, LOGIN),
+            (403, 20005, BALANCE),
+            (400, 21608, TRIAL),
+            (400, 21606, FROM),
+            (400, 21408, COUNTRY),
+            (400, 21609, CALLBACK),
+            (400, 99999, OTHER),
+            (429, 20429, "later"),
+            (503, 20503, "later"),
+            (400, 21611, "later"),
+            (500, 20500, "unknown"),
+            (502, 0, "unknown"),
+        ] {
+            let body = json!({"code": code, "message": "It says so.", "status": status});
+            let reason = format!("It says so ({code})");
+            match outcome(&answer(status, &body)) {
+                Attempt::Refused { reason: said } => {
+                    assert!(expected == "refused" && said.starts_with(&reason), "{code}: {said}");
+                }
+                Attempt::Unavailable { reason: said, after: wait, todo } => {
+                    assert_eq!((said, todo.unwrap_or("later")), (reason, expected));
+                    assert_eq!(wait, after.filter(|_| todo.is_none()), "{code}");
+                }
+                it => assert_eq!((it, expected), (Attempt::Unknown { reason }, "unknown")),
+            }
+        }
+        let sent = outcome(&answer(201, &json!({"sid": "SM1", "status": "queued"})));
+        assert_eq!(sent, Attempt::Sent { receipt: "SM1".to_owned() });
+        // A login page of the network, for instance.
+        assert!(matches!(outcome(&answer(200, &json!("hello"))), Attempt::Unknown { .. }));
+    }
+
+    #[test]
+    fn reports_say_who_was_not_reached() {
+        for (status, answered_by, code, expected) in [
+            ("delivered", "", None, None),
+            ("sent", "", None, None),
+            ("completed", "human", None, None),
+            ("completed", "unknown", None, None),
+            ("undelivered", "", Some(30003), Some("not delivered: the phone is off or out of reach")),
+            ("failed", "", Some(31000), Some("failed (Twilio's error 31000)")),
+            ("no-answer", "", None, Some("nobody answered the call")),
+            ("in-progress", "machine_start", None, Some("an answering machine took the call")),
+        ] {
+            assert_eq!(failure(status, answered_by, code).as_deref(), expected, "{status}");
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Twilio: text messages and calls, answers to both, and reports of what did not arrive.
+
+mod callbacks;
+mod errors;
+pub mod incoming;
+mod keys;
+mod polling;
+mod settings;
+mod signature;
+mod sms;
+mod voice;
+
+use std::sync::Arc;
+
+use reqwest::RequestBuilder;
+use serde_json::Value;
+use url::Url;
+
+use self::callbacks::SignedCallbacks;
+use self::polling::{Poller, SentMessages};
+pub use self::settings::{Sender, Settings};
+use pd_base::clock::SharedClock;
+use pd_pipeline::notify::transport::Message;
+
+use self::sms::Sms;
+use self::voice::Voice;
+use super::answers::{Callbacks, Polled};
+use super::content::Content;
+use super::provider_client::{ProviderClient, read_secret};
+use super::providers::{Attempt, Provider};
+
+/// In the configuration, in the status, and in the URL that Twilio calls.
+pub(super) const NAME: &str = "twilio";
+
+/// The text message that says this.
+pub(super) fn text_message(message: &Message) -> String {
+    sms::text(message)
+}
+
+/// What is read out in a call, once.
+pub(super) fn spoken_text(message: &Message) -> String {
+    let menu = keys::Keys::of(message).map(|keys| format!(" {}", keys.menu())).unwrap_or_default();
+    Content::of(message).speech() + &menu
+}
+
+/// What an account can be used for.
+pub(super) struct Services {
+    pub(super) sms: Option<Arc<dyn Provider>>,
+    pub(super) phone: Option<Arc<dyn Provider>>,
+    /// One of these two passes on answers.
+    pub(super) callbacks: Option<Arc<dyn Callbacks>>,
+    pub(super) polled: Option<Arc<dyn Polled>>,
+}
+
+/// Fails if a secret cannot be read, or the system's certificates.
+pub(super) fn connect(settings: &Settings, clock: &SharedClock) -> Result<Services, String> {
+    let token = read_secret(&settings.token_file)?;
+    let login = match &settings.key {
+        Some((key, secret)) => (key.clone(), read_secret(secret)?),
+        None => (settings.account.clone(), token.clone()),
+    };
+    let path = format!("/2010-04-01/Accounts/{}/", settings.account);
+    let twilio = Arc::new(Twilio {
+        client: ProviderClient::new(settings.timeout, Arc::clone(clock))?,
+        account: settings.url.join(&path).map_err(|error| error.to_string())?,
+        login,
+        callbacks: settings.callbacks,
+        clock: Arc::clone(clock),
+        sent: SentMessages::default(),
+    });
+    let sms = settings.from.clone().map(|from| Arc::new(Sms { twilio: Arc::clone(&twilio), from }));
+    let phone = settings.voice_from.clone().map(|from| Arc::new(Voice { twilio: Arc::clone(&twilio), from }));
+    let callbacks = settings.callbacks.then(|| Arc::new(SignedCallbacks::new(token)) as Arc<dyn Callbacks>);
+    let polled = (!settings.callbacks).then(|| Arc::new(Poller::new(twilio, sms.clone())) as Arc<dyn Polled>);
+    Ok(Services {
+        sms: sms.map(|it| it as Arc<dyn Provider>),
+        phone: phone.map(|it| it as Arc<dyn Provider>),
+        callbacks,
+        polled,
+    })
+}
+
+/// An account, by its REST API.
+struct Twilio {
+    client: ProviderClient,
+    /// What the URLs of its resources begin with.
+    account: Url,
+    /// Never logged.
+    login: (String, String),
+    /// Whether Twilio can call this installation.
+    callbacks: bool,
+    clock: SharedClock,
+    /// Whose reports Twilio has to be asked for.
+    sent: SentMessages,
+}
+
+impl Twilio {
+    /// Creates a message or a call, once.
+    async fn create(&self, resource: &str, form: &[(&str, &str)]) -> Attempt {
+        let Ok(url) = self.account.join(resource) else {
+            return Attempt::Refused { reason: format!("{resource} is no resource") };
+        };
+        let login = |request: RequestBuilder| request.basic_auth(&self.login.0, Some(&self.login.1));
+        match self.client.post_form(url, form, login).await {
+            Ok(answer) => errors::outcome(&answer),
+            Err(attempt) => attempt,
+        }
+    }
+
+    /// Reads a resource: a path within the account, or one that Twilio gave.
+    async fn read(&self, path: &str) -> Result<Value, Attempt> {
+        let url = self.account.join(path).ok().filter(|url| url.origin() == self.account.origin());
+        // The login is for Twilio alone.
+        let url = url.ok_or_else(|| Attempt::Refused { reason: format!("{path} is not at Twilio") })?;
+        let request = self.client.http().get(url).basic_auth(&self.login.0, Some(&self.login.1));
+        let answer = self.client.ask(request).await?;
+        if answer.status.is_success() { Ok(answer.json()) } else { Err(errors::outcome(&answer)) }
+    }
+
+    /// The URL by which Twilio reports what became of a message, and what its recipient answered.
+    fn report_url(&self, message: &Message) -> Option<String> {
+        let token = message.token.as_ref().filter(|_| self.callbacks)?;
+        Some(format!("{}/answers/{NAME}?token={token}", message.public_url))
+    }
+
+    /// Remembers a message whose report has to be asked for.
+    fn await_report(&self, attempt: &Attempt, message: &Message, resource: &'static str) {
+        if let (Attempt::Sent { receipt }, false) = (attempt, self.callbacks) {
+            self.sent.add(resource, receipt, message, self.clock.monotonic());
+        }
+    }
+}
+
+/// Refuses a number without its country's code, which would reach somebody else or nobody.
+fn international(address: &str) -> Result<(), Attempt> {
+    if address.starts_with('+') {
+        return Ok(());
+    }
+    let reason = "the number has no country code: change the contact method to one such as +49 170 1234567";
+    Err(Attempt::Refused { reason: reason.to_owned() })
+}

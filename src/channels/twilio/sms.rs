@@ -1,0 +1,138 @@
+//! Text messages: the text, which costs few segments, and the request that sends it.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use pd_pipeline::notify::transport::Message;
+
+use super::keys::Keys;
+use super::settings::Sender;
+use super::{NAME, Twilio, international};
+use crate::content::Content;
+use crate::providers::{Attempt, Provider};
+use crate::text::simple_signs;
+
+/// The characters that a segment of 153 has room for: the GSM alphabet.
+const ALPHABET: &str = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæßÉ !\"#¤%&'()*+,-./0123456789:;<=>?¡ABCDEFGHIJKLMNOPQRSTUVWXYZÄÖÑÜ§¿abcdefghijklmnopqrstuvwxyzäöñüà";
+/// These count twice.
+const EXTENSION: &str = "^{}\\[~]|€";
+/// Two segments.
+const GSM_MAX: usize = 2 * 153;
+/// With any other character, a segment has only 67; three of them.
+const UNICODE_MAX: usize = 3 * 67;
+/// A message that could not be delivered for so long comes too late.
+const VALIDITY: &str = "3600";
+
+/// Sends text messages.
+pub(super) struct Sms {
+    pub(super) twilio: Arc<Twilio>,
+    pub(super) from: Sender,
+}
+
+#[async_trait]
+impl Provider for Sms {
+    fn name(&self) -> &str {
+        NAME
+    }
+
+    async fn send(&self, message: &Message) -> Attempt {
+        if let Err(refused) = international(&message.address) {
+            return refused;
+        }
+        let attempt = self.write(&message.address, &text(message), self.twilio.report_url(message)).await;
+        self.twilio.await_report(&attempt, message, "Messages");
+        attempt
+    }
+
+    fn senders(&self) -> Vec<String> {
+        match &self.from {
+            Sender::Number(number) => vec![number.clone()],
+            // It chooses one of its own.
+            Sender::Service(_) => Vec::new(),
+        }
+    }
+}
+
+impl Sms {
+    /// Sends a text to a number.
+    pub(super) async fn write(&self, to: &str, text: &str, report_url: Option<String>) -> Attempt {
+        let from = match &self.from {
+            Sender::Number(number) => ("From", number.as_str()),
+            Sender::Service(sid) => ("MessagingServiceSid", sid.as_str()),
+        };
+        let mut form = vec![("To", to), from, ("Body", text), ("ValidityPeriod", VALIDITY)];
+        form.extend(report_url.as_deref().map(|url| ("StatusCallback", url)));
+        self.twilio.create("Messages.json", &form).await
+    }
+}
+
+pub(super) fn text(message: &Message) -> String {
+    let content = Content::of(message);
+    let hint = Keys::of(message).map(|keys| format!("\n{}", keys.hint())).unwrap_or_default();
+    fitting(|chars| format!("{}{hint}", content.short(chars)))
+}
+
+/// The longest text that costs few segments; `compose` gets the number of characters that it may use.
+pub(super) fn fitting(compose: impl Fn(usize) -> String) -> String {
+    let mut chars = GSM_MAX;
+    loop {
+        let text = simple_signs(&compose(chars));
+        let excess = match gsm_length(&text) {
+            Some(length) => length.saturating_sub(GSM_MAX),
+            None => text.encode_utf16().count().saturating_sub(UNICODE_MAX),
+        };
+        if excess == 0 || chars == 0 {
+            return text;
+        }
+        // A character takes up to two units.
+        chars = chars.min(text.chars().count()).saturating_sub(excess.div_ceil(2));
+    }
+}
+
+/// `None`: the text needs characters beyond the GSM alphabet.
+fn gsm_length(text: &str) -> Option<usize> {
+    let length = |c| match c {
+        c if ALPHABET.contains(c) => Some(1),
+        c if EXTENSION.contains(c) => Some(2),
+        _ => None,
+    };
+    text.chars().map(length).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use pd_pipeline::notify::fixture;
+
+    use super::*;
+
+    fn about(title: &str) -> Message {
+        Message { about: vec![fixture::about(7, title)], ..fixture::message() }
+    }
+
+    #[test]
+    fn a_text_says_what_is_broken_and_how_to_answer() {
+        let text = text(&about("disk full on db1"));
+        assert!(text.contains("disk full on db1"), "{text}");
+        assert!(text.contains("https://pd.example.com/a/tokenofone\n"), "{text}");
+        assert!(text.ends_with("\nReply 4 to acknowledge, 6 to resolve"), "{text}");
+        let test = super::text(&Message { about: Vec::new(), ..fixture::message() });
+        assert!(!test.contains("Reply"), "{test}");
+    }
+
+    #[test]
+    fn a_text_costs_few_segments() {
+        for title in ["x", "Füße – “{[|]}” ", "диск ", "💥", "日本語 "] {
+            let text = text(&about(&title.repeat(300)));
+            let (length, max) = match gsm_length(&text) {
+                Some(length) => (length, GSM_MAX),
+                None => (text.encode_utf16().count(), UNICODE_MAX),
+            };
+            assert!((max - 20..=max).contains(&length), "{length} of {max}: {text}");
+            assert!(text.contains("/a/tokenofone\nReply 4 "), "{text}");
+        }
+        assert_eq!(gsm_length("[#7] 5 €"), Some(11));
+        assert_eq!(gsm_length("ł"), None);
+        // Even if nothing but the link has room.
+        assert_eq!(fitting(|chars| "x".repeat(chars + 500)).len(), 500);
+    }
+}

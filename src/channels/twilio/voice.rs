@@ -1,0 +1,165 @@
+//! Calls: what Twilio reads out, by its markup TwiML, and which keys it takes.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use pd_domain::event::ellipsis;
+use pd_pipeline::notify::transport::Message;
+
+use super::keys::Keys;
+use super::{NAME, Twilio, international};
+use crate::content::Content;
+use crate::providers::{Attempt, Provider};
+
+/// Twilio accepts no more in a request.
+const TWIML_CHARS_MAX: usize = 4_000;
+/// About half a minute of speech.
+const SPEECH_CHARS_MAX: usize = 500;
+/// Seconds. Most mailboxes answer earlier.
+const RINGING_TIME: &str = "45";
+/// Seconds, however often somebody wants to hear it again.
+const CALL_TIME_MAX: &str = "300";
+
+/// Calls people.
+pub(super) struct Voice {
+    pub(super) twilio: Arc<Twilio>,
+    pub(super) from: String,
+}
+
+#[async_trait]
+impl Provider for Voice {
+    fn name(&self) -> &str {
+        NAME
+    }
+
+    async fn send(&self, message: &Message) -> Attempt {
+        if let Err(refused) = international(&message.address) {
+            return refused;
+        }
+        let report_url = self.twilio.report_url(message);
+        let script = script(message, report_url.as_deref());
+        let mut form = vec![
+            ("To", message.address.as_str()),
+            ("From", self.from.as_str()),
+            ("Twiml", script.as_str()),
+            ("Timeout", RINGING_TIME),
+            ("TimeLimit", CALL_TIME_MAX),
+            // In the background, so that people do not wait for the first word.
+            ("MachineDetection", "Enable"),
+            ("AsyncAmd", "true"),
+        ];
+        if let Some(url) = &report_url {
+            form.extend([("StatusCallback", url.as_str()), ("AsyncAmdStatusCallback", url.as_str())]);
+        }
+        let attempt = self.twilio.create("Calls.json", &form).await;
+        self.twilio.await_report(&attempt, message, "Calls");
+        attempt
+    }
+
+    fn senders(&self) -> Vec<String> {
+        vec![self.from.clone()]
+    }
+}
+
+/// Reads the message out twice: whoever was asleep misses the first words, and a mailbox records only the end.
+fn script(message: &Message, report_url: Option<&str>) -> String {
+    let speech = Content::of(message).speech();
+    let mut chars = SPEECH_CHARS_MAX;
+    loop {
+        let speech = ellipsis(&speech, chars);
+        let twice = match (report_url, Keys::of(message)) {
+            (Some(url), Some(keys)) => {
+                let part = ask(&key_url(url, keys), &format!("{speech} {}", keys.menu()));
+                format!("{part}{part}")
+            }
+            // Without a URL to call, Twilio cannot say which key was pressed.
+            (None, Some(_)) => {
+                let part = say(&format!("{speech} Keys do not work in this call. Please answer in P D."));
+                format!("{part}<Pause length=\"2\"/>{part}")
+            }
+            (_, None) => format!("{0}<Pause length=\"2\"/>{0}", say(&speech)),
+        };
+        let script = response(&format!("{twice}{}", say("Goodbye.")));
+        if script.chars().count() <= TWIML_CHARS_MAX || chars == 0 {
+            return script;
+        }
+        chars /= 2;
+    }
+}
+
+/// The URL that Twilio calls when a key is pressed.
+pub(super) fn key_url(report_url: &str, keys: Keys) -> String {
+    format!("{report_url}&keys={}", keys.name())
+}
+
+/// Reads a text out, and waits for a key. Twilio goes on without one after some seconds.
+pub(super) fn ask(url: &str, text: &str) -> String {
+    let (url, text) = (escape(url), say(text));
+    // Without a key that ends the input, `#` and `*` are keys like others.
+    format!("<Gather numDigits=\"1\" finishOnKey=\"\" timeout=\"5\" action=\"{url}\">{text}</Gather>")
+}
+
+pub(super) fn say(text: &str) -> String {
+    format!("<Say>{}</Say>", escape(text))
+}
+
+/// A complete document.
+pub(super) fn response(verbs: &str) -> String {
+    format!("<?xml version=\"1.0\" encoding=\"UTF-8\"?><Response>{verbs}</Response>")
+}
+
+/// Text for XML, without the control characters that it cannot contain.
+pub(super) fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            '&' => escaped.push_str("&amp;"),
+            '<' => escaped.push_str("&lt;"),
+            '>' => escaped.push_str("&gt;"),
+            '"' => escaped.push_str("&quot;"),
+            '\n' | '\t' => escaped.push(c),
+            c if c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}') => {}
+            c => escaped.push(c),
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use pd_pipeline::notify::fixture;
+
+    use super::*;
+
+    const URL: &str = "https://pd.example.com/answers/twilio?token=t";
+
+    #[test]
+    fn a_call_says_it_twice_and_takes_a_key() {
+        let script = script(&fixture::message(), Some(URL));
+        assert_eq!(script.matches("disk full on").count(), 2, "{script}");
+        assert_eq!(script.matches("Press 4 to acknowledge").count(), 2, "{script}");
+        assert_eq!(
+            script.matches("action=\"https://pd.example.com/answers/twilio?token=t&amp;keys=page\"").count(),
+            2
+        );
+    }
+
+    #[test]
+    fn a_title_is_no_markup() {
+        assert_eq!(say("</Say><Dial>1 & \u{1b}2"), "<Say>&lt;/Say&gt;&lt;Dial&gt;1 &amp; 2</Say>");
+    }
+
+    #[test]
+    fn a_call_without_an_address_for_answers_offers_no_keys() {
+        let script = script(&fixture::message(), None);
+        assert!(!script.contains("Gather") && script.contains("answer in P D"), "{script}");
+    }
+
+    #[test]
+    fn a_script_is_short_enough_for_twilio() {
+        let message = Message { text: Some("&".repeat(2_000).into()), ..fixture::message() };
+        let script = script(&message, Some(&format!("{URL}{}", "a".repeat(300))));
+        assert!((1_000..=TWIML_CHARS_MAX).contains(&script.chars().count()), "{}", script.len());
+        assert!(script.ends_with("</Response>"));
+    }
+}

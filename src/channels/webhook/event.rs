@@ -1,0 +1,436 @@
+//! Converts a message to the V3 event that is sent to a webhook.
+
+use std::sync::Arc;
+
+use pd_base::details::one_line;
+use pd_base::time::Timestamp;
+use pd_domain::event::ellipsis;
+use pd_domain::id::{TeamId, UserId};
+use pd_domain::incident::{Agent, Incident, LogEntryKind};
+use pd_domain::incident_event::EventType;
+use pd_domain::purpose::Purpose;
+use pd_domain::responder::Reply;
+use pd_pipeline::notify::transport::{AboutEntry, AboutIncident, Message};
+use pd_wire::event::Enqueue;
+use pd_wire::webhook;
+
+use crate::event_details::event_details;
+use crate::summary::notice_line;
+use crate::text::lines;
+
+/// Maximum numbers of assignees and teams. These and the limits of texts keep a body within `BODY_BYTES_MAX`.
+const ASSIGNEES_MAX: usize = 20;
+const TEAMS_MAX: usize = 5;
+const TEXT_CHARS_MAX: usize = 1024;
+const NAME_CHARS_MAX: usize = 255;
+/// Maximum size of the events' details.
+const SAID_BYTES_MAX: usize = 16 * 1024;
+const UPDATE_CHARS_MAX: usize = 4096;
+
+/// Permanent id of the message. It contains the id of the incident or of the object that is tested, so that no two
+/// installations share one.
+pub(super) fn message_id(message: &Message) -> String {
+    let about = message.about.first().map(|about| about.id.clone());
+    format!("{}-{}", about.unwrap_or_else(|| message.user.to_string()), message.id)
+}
+
+/// The id of what has happened: the same for all who get it.
+fn id(message: &Message, about: &AboutIncident) -> String {
+    let Purpose::Event(event) = about.purpose else { return message_id(message) };
+    let entry = about.entry.as_ref().map_or(&about.id, |about| &about.id);
+    format!("{entry}-{}-{}", message.id.page.epoch, event.part)
+}
+
+/// A test message.
+pub(super) fn ping(message: &Message) -> webhook::Body {
+    webhook::Body {
+        event: webhook::Event {
+            id: message_id(message),
+            event_type: "pagey.ping".to_owned(),
+            resource_type: "pagey".to_owned(),
+            occurred_at: message.at.to_iso_millis(),
+            agent: None,
+            client: None,
+            data: webhook::Data::Ping(webhook::Ping {
+                message: if message.shift.is_some() {
+                    notice_line(message)
+                } else {
+                    "Hello from pd!".to_owned()
+                },
+                kind: "ping".to_owned(),
+            }),
+        },
+    }
+}
+
+pub(super) fn body(message: &Message, about: &AboutIncident) -> webhook::Body {
+    let mut whole = with_details(message, about);
+    // JSON can be longer than its text, which must not make receivers refuse the page.
+    let too_large = serde_json::to_vec(&whole).is_ok_and(|bytes| bytes.len() > webhook::BODY_BYTES_MAX);
+    if let webhook::Data::Incident(incident) = &mut whole.event.data
+        && too_large
+    {
+        incident.body = None;
+    }
+    whole
+}
+
+fn with_details(message: &Message, about: &AboutIncident) -> webhook::Body {
+    webhook::Body {
+        event: webhook::Event {
+            id: id(message, about),
+            event_type: event_type(about),
+            resource_type: "incident".to_owned(),
+            occurred_at: occurred_at(message, about).to_iso_millis(),
+            agent: agent(about),
+            client: client(about),
+            data: data(message, about),
+        },
+    }
+}
+
+/// The program that sent the most informative event, by its own name.
+fn client(about: &AboutIncident) -> Option<webhook::Client> {
+    let event: Enqueue<'_> = serde_json::from_str(&about.events.first()?.body).ok()?;
+    let name = one_line(event.client?.as_str());
+    (!name.is_empty()).then(|| webhook::Client { name: cut(&name, NAME_CHARS_MAX) })
+}
+
+/// The description given when it was opened by hand, and the details of its latest events.
+fn incident_body(about: &AboutIncident) -> Option<webhook::IncidentBody> {
+    let by_hand = about.incident.details.as_deref().map(lines);
+    let events = event_details(about, &mut { SAID_BYTES_MAX }).into_iter().map(|details| {
+        let more = (details.left_out > 0).then(|| format!("… and {} more lines", details.left_out));
+        let heading = Some(details.heading(&about.incident.title).to_owned()).filter(|it| !it.is_empty());
+        heading.into_iter().chain(details.lines).chain(more).collect::<Vec<_>>().join("\n")
+    });
+    let details = by_hand.into_iter().chain(events).collect::<Vec<_>>().join("\n\n");
+    (!details.is_empty()).then(|| webhook::IncidentBody { kind: "incident_body".to_owned(), details })
+}
+
+/// The purpose as PagerDuty names it. It has no reminders: they have the type of the incident's status.
+fn event_type(about: &AboutIncident) -> String {
+    let what: &str = match about.purpose {
+        Purpose::Event(event) => event.what.into(),
+        Purpose::Triggered
+        | Purpose::Reminder
+        | Purpose::Ping
+        | Purpose::StatusChange
+        | Purpose::Post
+        | Purpose::Shift(_) => about.incident.status.as_str(),
+        Purpose::Escalated => "escalated",
+        Purpose::Unacknowledged => "unacknowledged",
+        Purpose::Reassigned => "reassigned",
+        Purpose::Reopened => "reopened",
+        Purpose::Responder => "responder.added",
+        Purpose::StatusUpdate { .. } => "status_update_published",
+    };
+    format!("incident.{what}")
+}
+
+fn occurred_at(message: &Message, about: &AboutIncident) -> Timestamp {
+    let incident = &about.incident;
+    match about.purpose {
+        Purpose::Responder => {
+            let asked = incident.responders.iter().find(|known| known.user == message.user);
+            asked.map_or(message.at, |asked| asked.requested_at)
+        }
+        Purpose::StatusUpdate { entry } => incident.log_entry(entry).map_or(message.at, |entry| entry.at),
+        Purpose::Escalated | Purpose::Reassigned => {
+            incident.assignments.iter().map(|it| it.at).max().unwrap_or(incident.status_changed_at)
+        }
+        Purpose::Event(_) => about.entry.as_ref().map_or(message.at, |about| about.entry.at),
+        Purpose::Triggered
+        | Purpose::Reminder
+        | Purpose::Unacknowledged
+        | Purpose::Reopened
+        | Purpose::Ping
+        | Purpose::StatusChange
+        | Purpose::Post
+        | Purpose::Shift(_) => incident.status_changed_at,
+    }
+}
+
+fn incident_reference(about: &AboutIncident) -> webhook::Reference {
+    let title = format!("[#{}] {}", about.incident.number, about.incident.title);
+    webhook::Reference {
+        html_url: Some(about.html_url.clone()),
+        ..reference(base(about), "incident", "incidents", &about.id, &title)
+    }
+}
+
+fn data(message: &Message, about: &AboutIncident) -> webhook::Data {
+    let (base, why) = (base(about), about.explanation.as_deref().unwrap_or_default());
+    let incident = || incident_reference(about);
+    match about.purpose {
+        Purpose::Event(_) => entry_data(about).unwrap_or_else(|| incident_data(about)),
+        Purpose::Responder => webhook::Data::Responder(Box::new(webhook::Responder {
+            kind: "incident_responder".to_owned(),
+            incident: incident(),
+            user: reference(base, "user", "users", &message.user.to_string(), &message.user_name),
+            escalation_policy: None,
+            message: cut(why, TEXT_CHARS_MAX),
+            state: "pending".to_owned(),
+        })),
+        Purpose::StatusUpdate { .. } => webhook::Data::StatusUpdate(Box::new(webhook::StatusUpdate {
+            id: None,
+            kind: "incident_status_update".to_owned(),
+            incident: incident(),
+            message: cut(why, UPDATE_CHARS_MAX),
+            trimmed: why.chars().count() > UPDATE_CHARS_MAX,
+        })),
+        Purpose::Triggered
+        | Purpose::Escalated
+        | Purpose::Reminder
+        | Purpose::Unacknowledged
+        | Purpose::Reassigned
+        | Purpose::Reopened
+        | Purpose::Ping
+        | Purpose::StatusChange
+        | Purpose::Post
+        | Purpose::Shift(_) => incident_data(about),
+    }
+}
+
+/// What a log entry adds to its incident; `None`: nothing.
+fn entry_data(about: &AboutIncident) -> Option<webhook::Data> {
+    let AboutEntry { id, entry, responder, .. } = about.entry.as_ref()?;
+    let incident = incident_reference(about);
+    let cut_text = |text: &str| (cut(text, UPDATE_CHARS_MAX), text.chars().count() > UPDATE_CHARS_MAX);
+    Some(match &entry.what {
+        LogEntryKind::Annotated { content, .. } => {
+            let (content, trimmed) = cut_text(content);
+            let kind = "incident_note".to_owned();
+            webhook::Data::Note(Box::new(webhook::Note { id: id.clone(), kind, incident, content, trimmed }))
+        }
+        LogEntryKind::StatusUpdated { message, .. } => {
+            let (message, trimmed) = cut_text(message);
+            let (id, kind) = (Some(id.clone()), "incident_status_update".to_owned());
+            let update = webhook::StatusUpdate { id, kind, incident, message, trimmed };
+            webhook::Data::StatusUpdate(Box::new(update))
+        }
+        _ => {
+            let (user, name) = responder.as_ref()?;
+            let request = about.incident.responders.iter().find(|known| known.user == *user);
+            let reply = match entry.what {
+                LogEntryKind::ResponderReplied { reply, .. } => reply,
+                _ => Reply::Pending,
+            };
+            webhook::Data::Responder(Box::new(webhook::Responder {
+                kind: "incident_responder".to_owned(),
+                incident,
+                user: reference(base(about), "user", "users", &user.to_string(), name),
+                escalation_policy: None,
+                message: request.map(|known| cut(&known.message, TEXT_CHARS_MAX)).unwrap_or_default(),
+                state: reply.as_str().to_owned(),
+            }))
+        }
+    })
+}
+
+/// The status after the event, whatever has happened since.
+fn status(about: &AboutIncident) -> &'static str {
+    let now = about.incident.status.as_str();
+    let Purpose::Event(event) = about.purpose else { return now };
+    match event.what {
+        EventType::Triggered | EventType::Unacknowledged | EventType::Reopened => "triggered",
+        EventType::Acknowledged => "acknowledged",
+        EventType::Resolved => "resolved",
+        EventType::Reassigned
+        | EventType::Escalated
+        | EventType::Delegated
+        | EventType::PriorityUpdated
+        | EventType::Annotated
+        | EventType::ResponderAdded
+        | EventType::ResponderReplied
+        | EventType::StatusUpdatePublished => now,
+    }
+}
+
+fn incident_data(about: &AboutIncident) -> webhook::Data {
+    let incident = &about.incident;
+    let base = base(about);
+    let team = |(id, name): &(TeamId, Arc<str>)| reference(base, "team", "teams", &id.to_string(), name);
+    webhook::Data::Incident(Box::new(webhook::Incident {
+        id: about.id.clone(),
+        kind: "incident".to_owned(),
+        self_url: about.self_url.clone(),
+        html_url: about.html_url.clone(),
+        number: incident.number.0,
+        status: status(about).to_owned(),
+        incident_key: key(incident),
+        created_at: incident.created_at.to_iso(),
+        title: cut(&incident.title, TEXT_CHARS_MAX),
+        service: reference(base, "service", "services", &incident.service.to_string(), &about.service_name),
+        assignees: assignees(about, base),
+        escalation_policy: reference(
+            base,
+            "escalation_policy",
+            "escalation_policies",
+            &incident.policy.to_string(),
+            &about.policy_name,
+        ),
+        teams: about.teams.iter().take(TEAMS_MAX).map(team).collect(),
+        priority: incident
+            .priority
+            .map(|priority| unnamed_reference(base, "priority", "priorities", &priority.to_string())),
+        urgency: incident.urgency.as_str().to_owned(),
+        conference_bridge: None,
+        resolve_reason: None,
+        incident_type: webhook::IncidentType { name: "incident_default".to_owned() },
+        body: incident_body(about),
+    }))
+}
+
+fn assignees(about: &AboutIncident, base: Option<&str>) -> Vec<webhook::Reference> {
+    // A resolved incident has no assignees.
+    if status(about) == "resolved" {
+        return Vec::new();
+    }
+    let user = |(id, name): &(UserId, Arc<str>)| reference(base, "user", "users", &id.to_string(), name);
+    about.assignees.iter().take(ASSIGNEES_MAX).map(user).collect()
+}
+
+fn agent(about: &AboutIncident) -> Option<webhook::Reference> {
+    let base = base(about);
+    let (agent, name) = match &about.entry {
+        Some(about) => (about.entry.agent, about.agent_name.as_ref()),
+        None => {
+            let agent = about.incident.status_changed_by;
+            let assignee = about.assignees.iter().find(|(user, _)| Agent::User(*user) == agent);
+            (agent, assignee.map(|(_, name)| name))
+        }
+    };
+    match agent {
+        Agent::User(id) => Some(match name {
+            Some(name) => reference(base, "user", "users", &id.to_string(), name),
+            None => unnamed_reference(base, "user", "users", &id.to_string()),
+        }),
+        Agent::Integration(id) => {
+            let path = format!("services/{}/integrations", about.incident.service);
+            Some(unnamed_reference(base, "events_api_v2_inbound_integration", &path, &id.to_string()))
+        }
+        Agent::Service(id) => {
+            Some(reference(base, "service", "services", &id.to_string(), &about.service_name))
+        }
+        Agent::Account => None,
+    }
+}
+
+/// The key that was given when it was opened by hand, or the dedup key of its first alert.
+fn key(incident: &Incident) -> Option<String> {
+    let alert = || incident.alerts.first().map(|alert| &alert.dedup_key);
+    incident.incident_key.as_ref().or_else(alert).map(|key| cut(&key.0, TEXT_CHARS_MAX))
+}
+
+/// The base URL of REST, if the incident's URL contains it.
+fn base(about: &AboutIncident) -> Option<&str> {
+    about.self_url.strip_suffix(about.id.as_str())?.strip_suffix("/incidents/")
+}
+
+fn reference(base: Option<&str>, kind: &str, path: &str, id: &str, name: &str) -> webhook::Reference {
+    webhook::Reference { summary: Some(cut(name, NAME_CHARS_MAX)), ..unnamed_reference(base, kind, path, id) }
+}
+
+fn unnamed_reference(base: Option<&str>, kind: &str, path: &str, id: &str) -> webhook::Reference {
+    webhook::Reference {
+        html_url: None,
+        id: id.to_owned(),
+        self_url: base.map(|base| format!("{base}/{path}/{id}")),
+        summary: None,
+        kind: format!("{kind}_reference"),
+    }
+}
+
+fn cut(text: &str, chars_max: usize) -> String {
+    ellipsis(text, chars_max).as_ref().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use super::*;
+    use pd_pipeline::notify::fixture;
+
+    #[test]
+    fn an_event_has_the_v3_form() {
+        let message = fixture::message();
+        insta::assert_json_snapshot!(body(&message, &message.about[0]), @r##"
+        {
+          "event": {
+            "id": "Q2QCLW7JVJBWFX-0-12-0",
+            "event_type": "incident.triggered",
+            "resource_type": "incident",
+            "occurred_at": "2026-01-05T07:00:00.250Z",
+            "agent": {
+              "html_url": null,
+              "id": "PINT001",
+              "self": "https://pd.example.com/services/PSERV01/integrations/PINT001",
+              "summary": null,
+              "type": "events_api_v2_inbound_integration_reference"
+            },
+            "client": null,
+            "data": {
+              "id": "Q2QCLW7JVJBWFX",
+              "type": "incident",
+              "self": "https://pd.example.com/incidents/Q2QCLW7JVJBWFX",
+              "html_url": "https://pd.example.com/i/7?key=abc&x=1",
+              "number": 7,
+              "status": "triggered",
+              "incident_key": "db1/disk",
+              "created_at": "2026-01-05T07:00:00Z",
+              "title": "disk full on db1",
+              "service": {
+                "html_url": null,
+                "id": "PSERV01",
+                "self": "https://pd.example.com/services/PSERV01",
+                "summary": "Shop",
+                "type": "service_reference"
+              },
+              "assignees": [
+                {
+                  "html_url": null,
+                  "id": "PANN001",
+                  "self": "https://pd.example.com/users/PANN001",
+                  "summary": "Ann Ångström",
+                  "type": "user_reference"
+                }
+              ],
+              "escalation_policy": {
+                "html_url": null,
+                "id": "PPOL001",
+                "self": "https://pd.example.com/escalation_policies/PPOL001",
+                "summary": "default",
+                "type": "escalation_policy_reference"
+              },
+              "teams": [],
+              "priority": null,
+              "urgency": "high",
+              "conference_bridge": null,
+              "resolve_reason": null,
+              "incident_type": {
+                "name": "incident_default"
+              }
+            }
+          }
+        }
+        "##);
+    }
+
+    #[test]
+    fn the_largest_body_keeps_to_its_bound() {
+        // Control characters are the widest in JSON: six bytes for one.
+        let worst: Arc<str> = "\u{1}".repeat(5000).into();
+        let message = fixture::message();
+        let mut about = fixture::about(7, &worst);
+        about.service_name = worst.clone();
+        about.policy_name = worst.clone();
+        let user = about.assignees[0].0;
+        about.teams = vec![(TeamId(user.0), "\u{1}".repeat(100).into()); 10];
+        about.assignees = vec![(user, worst); 1000];
+        about.self_url = format!("https://{}/incidents/{}", "x".repeat(250), about.id);
+        let bytes = serde_json::to_vec(&body(&message, &about)).unwrap();
+        assert!(bytes.len() <= webhook::BODY_BYTES_MAX, "{}", bytes.len());
+    }
+}

@@ -1,0 +1,64 @@
+//! The webhook channel: a signed POST in PagerDuty's V3 format to a URL that a user gave.
+//!
+//! Receivers can recognise duplicates by `X-Webhook-Id`, so the outcome is never `Unknown` here: a message without an
+//! answer may be sent again.
+
+mod event;
+mod signature;
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::clock::SharedClock;
+use pd_domain::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
+use serde_json::Value;
+
+use super::receivers::{Receivers, Settings, permanent};
+
+/// Identifies the message; the same on each attempt.
+const ID_HEADER: &str = "x-webhook-id";
+
+/// The body about the first incident.
+pub(super) fn body(message: &Message) -> Value {
+    let body =
+        message.about.first().map_or_else(|| event::ping(message), |about| event::body(message, about));
+    serde_json::to_value(&body).unwrap_or_default()
+}
+
+#[derive(Debug)]
+pub struct Webhook(Receivers);
+
+impl Webhook {
+    /// Fails if the system's certificates cannot be read.
+    pub fn new(settings: Settings, clock: SharedClock) -> Result<Self, reqwest::Error> {
+        Receivers::new(Channel::Webhook, settings, clock).map(Self)
+    }
+}
+
+#[async_trait]
+impl Transport for Webhook {
+    fn timeout(&self) -> Duration {
+        self.0.timeout()
+    }
+
+    async fn send(&self, message: &Message) -> Outcome {
+        let body = match message.about.as_slice() {
+            [] => event::ping(message),
+            [about] => event::body(message, about),
+            _ => return permanent("a webhook carries exactly one incident, this message several"),
+        };
+        let body = serde_json::to_vec(&body).expect("a body has string keys");
+        let signature = message.secret.as_ref().map(|secret| signature::sign(secret, &body));
+        let complete = |request: reqwest::RequestBuilder| {
+            let headers = message.headers.iter();
+            let request = headers.fold(request, |request, (name, value)| request.header(&**name, value));
+            let request = request.header(ID_HEADER, event::message_id(message));
+            match signature {
+                Some(signature) => request.header(signature::HEADER, signature),
+                None => request,
+            }
+        };
+        self.0.post(&message.address, body, complete).await
+    }
+}

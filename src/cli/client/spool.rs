@@ -1,0 +1,181 @@
+//! `pd spool`: events that are queued on this machine.
+
+pub(crate) mod retry;
+
+use std::time::Duration;
+
+use pd_client::spool::{self, SpooledEvent};
+use serde_json::{Value, json};
+
+use crate::error::{CliError, Exit};
+use crate::incidents::view::{count_of, field, text};
+use crate::output::{Cell, Column, column, shrinking, wide};
+use crate::session::Session;
+
+/// Manage queued events
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    List(List),
+    Flush(Flush),
+    Retry(retry::Retry),
+    Drop(Drop),
+}
+
+impl Args {
+    /// Whether to continue in the background.
+    pub(crate) fn is_detached(&self) -> bool {
+        matches!(&self.command, Some(Command::Retry(retry)) if retry.is_detached())
+    }
+}
+
+/// List queued and rejected events
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd spool list\n  $ pd spool list -o json")]
+struct List {}
+
+/// Send queued events in order
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd spool flush\n  $ pd spool flush --stale")]
+struct Flush {
+    /// Include events older than a day
+    #[arg(long)]
+    stale: bool,
+}
+
+/// Drop queued events
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd spool drop --rejected\n  $ pd spool drop --all")]
+#[command(group = clap::ArgGroup::new("which").required(true))]
+struct Drop {
+    /// Ids, as `pd spool list -q` prints them
+    #[arg(value_name = "ID", group = "which")]
+    ids: Vec<String>,
+    /// All rejected events
+    #[arg(long, group = "which")]
+    rejected: bool,
+    /// All events
+    #[arg(long, group = "which")]
+    all: bool,
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        None | Some(Command::List(_)) => list(session),
+        Some(Command::Flush(args)) => flush(session, args.stale).await,
+        Some(Command::Retry(_)) => retry::run(session).await,
+        Some(Command::Drop(args)) => drop_events(session, args).await,
+    }
+}
+
+const COLUMNS: [Column; 6] = [
+    column("STATE", |it, _| field(it, "state")),
+    column("SPOOLED", |it, at| {
+        it["spooled_at"].as_str().map(|iso| Cell::new(at.show(iso))).unwrap_or_default()
+    }),
+    column("ACTION", |it, _| Cell::new(text(&it["event"]["event_action"]))),
+    column("DEDUP KEY", |it, _| Cell::new(text(&it["event"]["dedup_key"]))),
+    shrinking("WHAT", |it, _| Cell::new(describe_event(it))),
+    wide("ID", |it, _| field(it, "id")),
+];
+
+/// The summary, or why it was rejected.
+fn describe_event(item: &Value) -> String {
+    let summary = text(&item["event"]["payload"]["summary"]);
+    match item["reason"].as_str() {
+        Some(reason) if summary.is_empty() => reason.to_owned(),
+        Some(reason) => format!("{reason} ({summary})"),
+        None => summary.to_owned(),
+    }
+}
+
+fn list(session: &mut Session) -> anyhow::Result<Exit> {
+    let spool = session.spool()?;
+    let now = session.now();
+    let item = |file: SpooledEvent, rejected: bool| match file.entry {
+        Ok(entry) => {
+            let state = match (rejected, entry.is_stale(now)) {
+                (true, _) => "rejected",
+                (false, true) => "stale",
+                (false, false) => "waiting",
+            };
+            json!({
+                "id": file.id, "state": state, "context": entry.context, "urls": entry.urls,
+                "spooled_at": entry.spooled_at.to_iso_millis(), "event": entry.event, "reason": entry.rejected,
+            })
+        }
+        Err(reason) => json!({"id": file.id, "state": "unreadable", "reason": reason}),
+    };
+    let waiting = spool.list()?.into_iter().map(|file| item(file, false));
+    let rejected = spool.rejected()?.into_iter().map(|file| item(file, true));
+    let items: Vec<_> = waiting.chain(rejected).collect();
+    session.out.list("event", &items, &COLUMNS, now)?;
+    if items.is_empty() && session.out.is_text() {
+        session.out.note("nothing waits");
+    }
+    if session.out.is_text()
+        && let Some(told) = retry::describe_progress(session, &spool)
+    {
+        session.out.note(&told);
+    }
+    Ok(Exit::Ok)
+}
+
+async fn flush(session: &mut Session, stale: bool) -> anyhow::Result<Exit> {
+    let client = session.client_for_events()?;
+    let spool = session.spool()?;
+    let flushed = spool::flush(&spool, &client, stale, Duration::from_secs(5)).await?;
+    session.report_flushed(&flushed);
+    if flushed.other_servers > 0 {
+        let events = count_of(flushed.other_servers, "event");
+        session.out.note(&format!("{events} for other servers: `pd spool flush --context NAME` sends them"));
+    }
+    if flushed.busy {
+        return Err(spool::Error::Busy.into());
+    }
+    if let Some(error) = flushed.error {
+        let context = format!("{} still wait", count_of(flushed.remaining, "event"));
+        return Err(anyhow::Error::from(error).context(context));
+    }
+    if flushed.sent == 0 && flushed.rejected.is_empty() {
+        session.out.note("nothing to send");
+    }
+    Ok(if flushed.rejected.is_empty() { Exit::Ok } else { Exit::PartlyDone })
+}
+
+async fn drop_events(session: &mut Session, args: Drop) -> anyhow::Result<Exit> {
+    let spool = session.spool()?;
+    let rejected = spool.rejected()?.into_iter().map(|file| file.id);
+    let ids: Vec<_> = match (args.all, args.rejected) {
+        (true, _) => spool.waiting()?.into_iter().chain(rejected).collect(),
+        (false, true) => rejected.collect(),
+        (false, false) => args.ids,
+    };
+    // No other process may be sending the events.
+    let sender = session.lock_spool(&spool).await?;
+    if sender.is_none() {
+        return Err(spool::Error::Busy.into());
+    }
+    let mut dropped = 0;
+    for id in &ids {
+        let name = id.strip_prefix("event/").unwrap_or(id);
+        // An id becomes part of a path.
+        if !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-') {
+            anyhow::bail!(CliError::usage(
+                format!("`{name}` is not an id"),
+                "`pd spool list -q` prints them"
+            ));
+        }
+        dropped += usize::from(spool.remove(name)?);
+    }
+    session.out.note(&format!("dropped {}", count_of(dropped, "event")));
+    if dropped == 0 && !ids.is_empty() {
+        anyhow::bail!(CliError::not_found("nothing of this id waits", "`pd spool list` shows what does"));
+    }
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,123 @@
+//! `pd audit`: shows configuration changes.
+
+mod changed;
+
+use pd_client::Request;
+use serde_json::Value;
+
+use crate::error::Exit;
+use crate::incidents::view::{field, items, summary, text, time_cell};
+use crate::output::{Cell, Column, TimeFormat, column, shrinking};
+use crate::session::Session;
+use crate::time_args::{Direction, ZoneArgs};
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd audit
+  $ pd audit --kind schedules --since 2026-12-01
+  $ pd audit --action delete -o json";
+
+/// Show configuration changes
+///
+/// Shows who changed what, with the values before and after, newest first. The log holds the last 5,000 changes of at
+/// most 400 days. Secrets and contact data are left out, but not that they changed. Only owners and admins may read it.
+/// On a terminal each changed field has its own line, cut to the terminal's width; elsewhere each change is one
+/// complete line.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// Maximum number of changes
+    #[arg(long, value_name = "COUNT", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=5_000))]
+    limit: u32,
+    /// Only changes of this kind: users, schedules, escalation_policies, services, event_rules, …
+    #[arg(long = "kind", value_name = "KIND")]
+    kinds: Vec<String>,
+    /// Only create, update or delete
+    #[arg(long = "action", value_name = "ACTION")]
+    actions: Vec<String>,
+    /// Only changes from this time on: `monday 9:00`, or how long ago (7d)
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    since: Option<String>,
+    /// Only changes before this time
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    until: Option<String>,
+    #[command(flatten)]
+    clock: ZoneArgs,
+}
+
+const COLUMNS: [Column; 5] = [
+    column("WHEN", |it, at| time_cell(&it["execution_time"], at)),
+    column("WHO", |it, _| summary(&it["actors"][0])),
+    column("ACTION", |it, _| field(it, "action")),
+    column("WHAT", |it, _| Cell::new(what(it))),
+    shrinking("FIELDS", |it, _| Cell::new(fields(it))),
+];
+
+fn what(record: &Value) -> String {
+    let kind = text(&record["root_resource"]["type"]);
+    let kind = kind.strip_suffix("_reference").unwrap_or(kind).replace('_', " ");
+    format!("{kind} {}", text(&record["root_resource"]["summary"]))
+}
+
+/// Old and new values of an update. Of a created or deleted object, all fields would be too much.
+fn fields(record: &Value) -> String {
+    if text(&record["action"]) != "update" {
+        return String::new();
+    }
+    let field = |it: &Value| {
+        let side = |name: &str| it[name].as_str().unwrap_or("none").to_owned();
+        format!("{}: {} -> {}", text(&it["name"]), side("before_value"), side("value"))
+    };
+    items(&record["details"]["fields"]).map(field).collect::<Vec<_>>().join("; ")
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let now = session.now();
+    let clock = args.clock.clock(now)?;
+    let mut request = Request::get("/audit/records");
+    for kind in args.kinds {
+        request = request.with("root_resource_types[]", kind);
+    }
+    for action in args.actions {
+        request = request.with("actions[]", action);
+    }
+    for (name, typed) in [("since", args.since), ("until", args.until)] {
+        if let Some(typed) = typed {
+            request = request.with(name, clock.parse(&typed, Direction::Back)?.to_iso());
+        }
+    }
+    let client = session.client().await?;
+    let limit = usize::try_from(args.limit).unwrap_or(usize::MAX);
+    let mut records: Vec<Value> = Vec::new();
+    let mut cursor = String::new();
+    while records.len() < limit {
+        let page = (limit - records.len()).min(1_000);
+        let request = request.clone().with("limit", page.to_string()).with("cursor", &cursor);
+        let mut body: Value = client.send(&request).await?.json()?;
+        let Value::Array(part) = body["records"].take() else { break };
+        records.extend(part);
+        match body["next_cursor"].as_str() {
+            Some(next) => next.clone_into(&mut cursor),
+            None => break,
+        }
+    }
+    let moment = session.out.time_format(now);
+    if !moment.relative || records.is_empty() || !session.out.is_unchanged() {
+        return session.list("change", &records, &COLUMNS, "no changes");
+    }
+    let width = session.out.width();
+    let told: String = records.iter().map(|record| describe(record, &moment, width)).collect();
+    session.out.text(&told)?;
+    Ok(Exit::Ok)
+}
+
+/// Time, user and object, and below them the changed fields.
+fn describe(record: &Value, moment: &TimeFormat, width: usize) -> String {
+    const INDENT: &str = "    ";
+    let head = COLUMNS[..4].iter().map(|column| (column.cell)(record, moment).to_string());
+    let mut told = head.collect::<Vec<_>>().join("  ") + "\n";
+    for line in changed::lines(record, width.saturating_sub(INDENT.len())) {
+        told += &format!("{INDENT}{line}\n");
+    }
+    told
+}

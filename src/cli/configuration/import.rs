@@ -1,0 +1,327 @@
+//! `pd import`: imports an account from PagerDuty, Opsgenie, Grafana OnCall or another `pd`.
+
+mod files;
+mod overrides;
+mod proof;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use pd_base::time::Timestamp;
+use pd_client::saved::SavedResponses;
+use pd_client::{Client, Secret, ServerKind, Target, Timeouts, contexts};
+use pd_import::{TranslatedAccount, grafana_oncall, opsgenie, pagerduty};
+use url::Url;
+
+use super::apply::{self, ApplyOptions, Files};
+use crate::error::{CliError, Exit};
+use crate::incidents::view::count_of;
+use crate::input::file_or_stdin;
+use crate::output::{Tone, escape};
+use crate::session::{Session, env};
+
+/// `total` bounds how long the source's rate limit is waited out.
+const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(30), total: Duration::from_secs(330) };
+
+/// Import from PagerDuty, Opsgenie or Grafana OnCall
+///
+/// The source is only read. What cannot be imported is listed, and the next 90 days of shifts are compared. An import may
+/// be repeated, and one that was interrupted goes on where it was.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Pagerduty(Pagerduty),
+    Opsgenie(Opsgenie),
+    GrafanaOncall(GrafanaOncall),
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  Show what would be imported, and what cannot be:
+  $ pd import pagerduty --from-token-file key.txt --dry-run
+
+  Import it; senders keep their routing keys:
+  $ pd import pagerduty --from-token-file key.txt
+
+  Save it to a file instead of applying it:
+  $ pd import pagerduty --from-token-file key.txt --save account.json
+
+  From another pd:
+  $ pd import pagerduty --from https://other.example.org --from-token-file key.txt";
+
+/// Import an account from PagerDuty or another pd
+///
+/// Reads users with their contact methods and notification rules, teams, schedules with layers and overrides,
+/// escalation policies, services with their integration keys, and maintenance windows, and applies them as `pd apply`
+/// does. The source is only read. What cannot be imported is listed. Imports may be repeated.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+struct Pagerduty {
+    /// URL of the API to read from
+    #[arg(long, value_name = "URL", default_value = "https://api.pagerduty.com", value_parser = contexts::url)]
+    from: Url,
+    #[command(flatten)]
+    options: Options,
+}
+
+const OPSGENIE_EXAMPLES: &str = "\
+Examples:
+  $ pd import opsgenie --from-token-file key.txt --dry-run
+  $ pd import opsgenie --from-token-file key.txt --keys integrations.txt
+  $ pd import opsgenie --from https://api.eu.opsgenie.com --from-token-file key.txt --to oncall
+  $ pd import opsgenie --from-token-file key.txt --to terraform";
+
+/// Import an account from Opsgenie
+///
+/// Do it before the account is moved to Jira or ends: it cannot be read afterwards. The key needs read and configuration
+/// access.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = OPSGENIE_EXAMPLES)]
+struct Opsgenie {
+    /// URL of the API to read from
+    #[arg(long, value_name = "URL", default_value = "https://api.opsgenie.com", value_parser = contexts::url)]
+    from: Url,
+    /// Keys of the integrations, which the API does not give: lines of NAME = KEY, or Terraform's state
+    #[arg(long, value_name = "FILE")]
+    keys: Option<PathBuf>,
+    #[command(flatten)]
+    options: Options,
+}
+
+const GRAFANA_EXAMPLES: &str = "\
+Examples:
+  $ pd import grafana-oncall --from https://oncall.example.org --from-token-file key.txt --dry-run
+  $ pd import grafana-oncall --from http://engine:8080 --from-token-file key.txt --database oncall.db";
+
+/// Import an instance of Grafana OnCall
+///
+/// Needs an administrator's token of OnCall. Senders keep their paths, and change only the host.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = GRAFANA_EXAMPLES)]
+struct GrafanaOncall {
+    /// URL of OnCall's engine
+    #[arg(long, value_name = "URL", value_parser = contexts::url)]
+    from: Url,
+    /// Its SQLite database, for what the API does not give: telephone numbers, names, periods of heartbeats
+    #[arg(long, value_name = "FILE")]
+    database: Option<PathBuf>,
+    #[command(flatten)]
+    options: Options,
+}
+
+#[derive(Debug, clap::Args)]
+struct Options {
+    /// File with the source's API key, instead of PAGERDUTY_TOKEN, OPSGENIE_TOKEN or GRAFANA_ONCALL_TOKEN
+    #[arg(long, value_name = "FILE")]
+    from_token_file: Option<PathBuf>,
+    /// Show changes without making them
+    #[arg(long, group = "mode")]
+    dry_run: bool,
+    /// Save one JSON file for `pd apply` instead of applying
+    #[arg(long, value_name = "FILE", group = "mode")]
+    save: Option<PathBuf>,
+    /// Write files for `pd apply` instead of applying; a directory called `terraform` gets Terraform
+    #[arg(long, value_name = "DIR", group = "mode")]
+    to: Option<PathBuf>,
+    /// After the files were applied: only add the overrides, and compare the shifts
+    #[arg(long, group = "mode")]
+    finish: bool,
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Pagerduty(Pagerduty { from, options }) => {
+            import(
+                session,
+                options.source(from, None, "PAGERDUTY_TOKEN")?,
+                options,
+                async |source, now, progress| {
+                    Ok(pagerduty::translate(&pagerduty::fetch(source, now, progress).await?, now))
+                },
+            )
+            .await
+        }
+        Command::Opsgenie(Opsgenie { from, keys, options }) => {
+            let keys =
+                opsgenie::Keys::parse(&keys.as_deref().map(file_or_stdin).transpose()?.unwrap_or_default());
+            let keys = keys.map_err(|why| {
+                CliError::usage(format!("--keys: {why}"), "write one NAME = KEY on each line")
+            })?;
+            import(
+                session,
+                options.source(from, Some(ServerKind::Opsgenie), "OPSGENIE_TOKEN")?,
+                options,
+                async |source, now, progress| {
+                    Ok(opsgenie::translate(&opsgenie::fetch(source, now, progress).await?, &keys, now))
+                },
+            )
+            .await
+        }
+        Command::GrafanaOncall(GrafanaOncall { from, database, options }) => {
+            let unreadable = |error| {
+                CliError::usage(format!("--database: {error}"), "name OnCall's SQLite file, mostly oncall.db")
+            };
+            let database = database
+                .as_deref()
+                .map(grafana_oncall::Database::read)
+                .transpose()
+                .map_err(unreadable)?
+                .unwrap_or_default();
+            import(
+                session,
+                options.source(from, Some(ServerKind::GrafanaOncall), "GRAFANA_ONCALL_TOKEN")?,
+                options,
+                async |source, now, progress| {
+                    Ok(grafana_oncall::translate(
+                        &grafana_oncall::fetch(source, now, progress).await?,
+                        &database,
+                        now,
+                    ))
+                },
+            )
+            .await
+        }
+    }
+}
+
+impl Options {
+    fn source(&self, url: Url, server: Option<ServerKind>, variable: &str) -> anyhow::Result<Target> {
+        let token = self.from_token_file.as_deref().map(file_or_stdin).transpose()?.or_else(|| env(variable));
+        let hint = format!("put it into a file and name that with --from-token-file, or set {variable}");
+        let token = token.ok_or_else(|| CliError::usage("the source's API key is missing", hint))?;
+        Ok(Target {
+            context: None,
+            urls: vec![url],
+            token: Some(Secret::new(&token)),
+            routing_key: None,
+            from: None,
+            server,
+        })
+    }
+}
+
+async fn import(
+    session: &mut Session,
+    from: Target,
+    options: Options,
+    read: impl AsyncFnOnce(
+        &Client,
+        Timestamp,
+        &dyn Fn(&'static str, u64, u64),
+    ) -> Result<TranslatedAccount, pd_client::Error>,
+) -> anyhow::Result<Exit> {
+    options.to.as_deref().map(files::check_empty).transpose()?;
+    // Without a directory for them the import works all the same, but cannot be continued.
+    let saved = session
+        .directories()
+        .ok()
+        .and_then(|dirs| SavedResponses::open(&dirs.state.join("import"), &from, session.now()).ok())
+        .map(Arc::new);
+    let (mut source, mut began) = (
+        session.client_with(
+            from,
+            Timeouts { total: session.global.retry.unwrap_or(TIMEOUTS.total), ..TIMEOUTS },
+        )?,
+        session.now().whole_second(),
+    );
+    if let Some(saved) = &saved {
+        (source, began) = (source.with_saved(Arc::clone(saved)), saved.began);
+        if saved.found > 0 {
+            session.out.note(&format!(
+                "going on with the import of {}, which has read {}",
+                began.to_iso(),
+                count_of(saved.found, "response")
+            ));
+        }
+    }
+    let bar = session.out.progress();
+    let account = read(&source, began, &|what, done, total| bar.show(what, done, total)).await;
+    drop(bar);
+    let result = match account {
+        Ok(account) if options.save.is_some() || options.to.is_some() => save(session, account, &options),
+        Ok(account) => apply(session, account, &options, began).await,
+        Err(error) => Err(error.into()),
+    };
+    let is_interrupted = result
+        .as_ref()
+        .is_err_and(|error| error.downcast_ref().is_some_and(pd_client::Error::is_unavailable));
+    match saved {
+        Some(_) if is_interrupted => session.out.note("the same command goes on where this one was"),
+        Some(saved) => saved.remove().context("cannot remove the saved responses")?,
+        None => {}
+    }
+    result
+}
+
+fn save(session: &mut Session, account: TranslatedAccount, options: &Options) -> anyhow::Result<Exit> {
+    print_skipped(session, &account.skipped);
+    if let Some(path) = &options.save {
+        let text = serde_json::to_string_pretty(&account.configuration)? + "\n";
+        files::save_private(path, &text).with_context(|| format!("cannot write {}", path.display()))?;
+    }
+    if !account.overrides.is_empty() {
+        session.out.note(&format!(
+            "{} overrides are not in the file: files do not hold them",
+            account.overrides.len()
+        ));
+    }
+    if let Some(folder) = &options.to {
+        let commands = escape(&files::write(folder, account.configuration)?);
+        session
+            .out
+            .note(&format!("written; next: {commands}, then this import with --finish instead of --to"));
+    }
+    Ok(Exit::Ok)
+}
+
+async fn apply(
+    session: &mut Session,
+    mut account: TranslatedAccount,
+    options: &Options,
+    read_at: Timestamp,
+) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    if !options.finish {
+        let mut configuration = std::mem::take(&mut account.configuration);
+        if let Some(imported) = &mut configuration.event_rules {
+            // A list of rules is replaced as a whole, and those that were made here must stay.
+            let mut rules = super::export::current(&client).await?.event_rules.unwrap_or_default();
+            rules.retain(|own| imported.iter().all(|it| it.name != own.name));
+            imported.splice(..0, rules);
+        }
+        let wish = ApplyOptions { dry_run: options.dry_run, prune: false, yes: false };
+        apply::plan_and_apply(session, &client, &Files::from_configuration(configuration), wish).await?;
+    }
+    if !options.dry_run {
+        let (made, there) = overrides::import_overrides(
+            &client,
+            &account.overrides,
+            &mut account.skipped,
+            &session.out.progress(),
+        )
+        .await?;
+        if made + there > 0 {
+            session.out.note(&format!("{made} overrides created, {there} already existed"));
+        }
+    }
+    print_skipped(session, &account.skipped);
+    let is_equal = options.dry_run || proof::prove(session, &client, &account, read_at).await?;
+    Ok(if is_equal && account.skipped.is_empty() { Exit::Ok } else { Exit::PartlyDone })
+}
+
+fn print_skipped(session: &mut Session, lines: &[String]) {
+    if lines.is_empty() {
+        return;
+    }
+    session.out.note(&Tone::Warning.paint("not carried over:"));
+    for line in lines {
+        session.out.note(&format!("  {}", escape(line)));
+    }
+}

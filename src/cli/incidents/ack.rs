@@ -1,0 +1,49 @@
+//! `pd ack`: acknowledges incidents.
+
+use super::bulk::{self, Bulk};
+use super::change_status::{self, TargetStatus};
+use crate::dry_run::DryRun;
+use crate::error::Exit;
+use crate::session::{Session, incident_names};
+
+const EXAMPLES: &str = "\
+Examples:
+  By number, id or dedup key:
+  $ pd ack 12
+  $ pd ack 12 Q1A2B3C4D5E6F7 disk-db-1
+
+  All triggered incidents:
+  $ pd ack --all
+
+  All incidents of one service, without a prompt:
+  $ pd ack --service database --all -y";
+
+/// Acknowledge incidents
+///
+/// Stops their escalation: nobody else is paged.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// Exit with 3 if all were already acknowledged
+    #[arg(long)]
+    error_unchanged: bool,
+    #[command(flatten)]
+    dry: DryRun,
+    #[command(flatten)]
+    bulk: Bulk,
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    if args.bulk.all {
+        return bulk::run(session, TargetStatus::Acknowledged, args.bulk, args.dry.is_set()).await;
+    }
+    let names = incident_names(args.bulk.incidents)?;
+    change_status::change_by_name(
+        session,
+        names,
+        TargetStatus::Acknowledged,
+        args.dry.is_set(),
+        args.error_unchanged,
+    )
+    .await
+}

@@ -1,0 +1,180 @@
+//! Changes on the server, for the commands that follow it: from its event stream or, without one, by polling.
+
+mod poll;
+mod seen;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use self::poll::Poller;
+pub(crate) use self::seen::SeenIds;
+use pd_base::time::Timestamp;
+use pd_client::stream::{StreamFollower, StreamUpdate};
+use pd_client::{Client, Error};
+use pd_wire::stream::Change;
+
+use super::view::text;
+use crate::output::{Cell, TimeFormat, escape};
+use crate::time_args;
+
+/// Polling interval for a server without a stream.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct UpdateFilter {
+    pub(crate) incidents: bool,
+    /// Timeline entries.
+    pub(crate) entries: bool,
+    /// Only those of the incident with this id.
+    pub(crate) incident_id: Option<String>,
+}
+
+#[derive(Debug)]
+pub(crate) enum Update {
+    /// All open incidents follow in their current state, up to [`Update::Synced`]: at the start, and whenever missed
+    /// changes cannot be sent one by one.
+    Reset,
+    /// The current state is complete.
+    Synced,
+    /// An incident in its current state.
+    Incident(Value),
+    /// A timeline entry.
+    Entry(Value),
+    Connection(ConnectionChange),
+}
+
+#[derive(Debug)]
+pub(crate) enum ConnectionChange {
+    /// The server is unreachable.
+    Offline {
+        since: Timestamp,
+        reason: String,
+    },
+    Online {
+        since: Timestamp,
+    },
+    /// The server has no stream, so it is polled.
+    Polling,
+}
+
+impl ConnectionChange {
+    pub(crate) fn text(&self, now: Timestamp) -> String {
+        match self {
+            Self::Offline { since, reason } => {
+                let since = time_args::local_time(*since, now);
+                format!("offline since {since}: {}; trying again", escape(reason))
+            }
+            Self::Online { since } => format!("online again after {} s", now.since(*since).as_secs()),
+            Self::Polling => {
+                let seconds = POLL_INTERVAL.as_secs();
+                format!("this server has no event stream: polling it every {seconds} seconds")
+            }
+        }
+    }
+}
+
+impl From<ConnectionChange> for Update {
+    fn from(change: ConnectionChange) -> Self {
+        Self::Connection(change)
+    }
+}
+
+#[derive(Debug)]
+enum Source {
+    Stream(Box<StreamFollower>),
+    Poll(Box<Poller>),
+}
+
+/// Receives updates in order.
+#[derive(Debug)]
+pub(crate) struct Updates {
+    client: Client,
+    filter: UpdateFilter,
+    source: Source,
+    away: Option<Timestamp>,
+    ready: VecDeque<Update>,
+    /// Start of the updates, by the server's clock.
+    began: Option<Timestamp>,
+}
+
+impl Updates {
+    /// Sends no request yet.
+    pub(crate) fn new(client: &Client, wanted: UpdateFilter) -> Self {
+        let source = Source::Stream(Box::new(StreamFollower::new(client.clone())));
+        Self {
+            client: client.clone(),
+            filter: wanted,
+            source,
+            away: None,
+            ready: VecDeque::new(),
+            began: None,
+        }
+    }
+
+    /// Start of the updates, by the server's own clock if it is known.
+    pub(crate) fn began(&self) -> Timestamp {
+        self.began.unwrap_or_else(|| self.client.clock().now())
+    }
+
+    /// The next update. Dropping the future loses nothing.
+    pub(crate) async fn next(&mut self) -> Result<Update, Error> {
+        loop {
+            if let Some(news) = self.ready.pop_front() {
+                return Ok(news);
+            }
+            let follow = match &mut self.source {
+                Source::Stream(follow) => follow,
+                Source::Poll(poll) => return poll.next(&self.client).await,
+            };
+            match follow.next().await {
+                Ok(StreamUpdate::Event(event)) => self.handle_change(event.change),
+                Ok(StreamUpdate::Disconnected { since, error }) => {
+                    if self.away.replace(since).is_none() {
+                        return Ok(ConnectionChange::Offline { since, reason: error.to_string() }.into());
+                    }
+                }
+                Err(Error::NotFound { .. }) if self.began.is_none() => {
+                    self.began = Some(self.client.clock().now());
+                    self.source = Source::Poll(Box::new(Poller::new(self.filter.clone())));
+                    return Ok(ConnectionChange::Polling.into());
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    fn handle_change(&mut self, change: Change) {
+        let is_wanted = |id: &Value| self.filter.incident_id.as_ref().is_none_or(|wanted| text(id) == wanted);
+        let news = match change {
+            Change::Hello(hello) => {
+                self.began = self.began.or_else(|| Timestamp::parse(&hello.at));
+                self.ready.extend(self.away.take().map(|since| ConnectionChange::Online { since }.into()));
+                (!hello.resumed).then_some(Update::Reset)
+            }
+            Change::Synced => Some(Update::Synced),
+            Change::Incident(mut body) => Some(body["incident"].take())
+                .filter(|incident| self.filter.incidents && is_wanted(&incident["id"]))
+                .map(Update::Incident),
+            Change::LogEntry(mut body) => Some(body["log_entry"].take())
+                .filter(|entry| self.filter.entries && is_wanted(&entry["incident"]["id"]))
+                .map(Update::Entry),
+            Change::IncidentGone(_)
+            | Change::Oncalls(_)
+            | Change::Services(_)
+            | Change::Status(_)
+            | Change::Traffic(_)
+            | Change::Other(_) => None,
+        };
+        self.ready.extend(news);
+    }
+}
+
+/// A time in a list: the time of day for people, exact for programs.
+pub(crate) fn time_cell(value: &Value, moment: &TimeFormat) -> Cell {
+    match Timestamp::parse(text(value)) {
+        Some(at) if moment.relative => Cell::new(time_args::local_time(at, moment.now)),
+        _ => Cell::new(text(value)),
+    }
+}

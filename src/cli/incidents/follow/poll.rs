@@ -1,0 +1,155 @@
+//! Updates from a server without a stream: polls it at a constant interval and compares the results.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_client::{Client, Error, Request, incidents, pages};
+use serde_json::Value;
+
+use super::super::view::text;
+use super::{ConnectionChange, POLL_INTERVAL, SeenIds, Update, UpdateFilter};
+
+/// Maximum number of open incidents, and of new timeline entries, per round.
+const INCIDENTS_MAX: usize = 1_000;
+const ENTRIES_MAX: usize = 500;
+/// Maximum number of closed incidents that are fetched per round.
+const CLOSED_MAX: usize = 50;
+
+#[derive(Debug)]
+pub(super) struct Poller {
+    filter: UpdateFilter,
+    /// Open incidents by id; or the one that is followed.
+    known: BTreeMap<String, Value>,
+    seen: SeenIds,
+    /// Time of the newest entry seen.
+    since: Option<String>,
+    is_started: bool,
+    away: Option<Timestamp>,
+    next_at: Option<Duration>,
+    ready: VecDeque<Update>,
+}
+
+impl Poller {
+    pub(super) fn new(wanted: UpdateFilter) -> Self {
+        Self {
+            filter: wanted,
+            known: BTreeMap::new(),
+            seen: SeenIds::default(),
+            since: None,
+            is_started: false,
+            away: None,
+            next_at: None,
+            ready: VecDeque::new(),
+        }
+    }
+
+    pub(super) async fn next(&mut self, client: &Client) -> Result<Update, Error> {
+        let clock = client.clock().clone();
+        loop {
+            if let Some(news) = self.ready.pop_front() {
+                return Ok(news);
+            }
+            if let Some(at) = self.next_at {
+                clock.sleep(at.saturating_sub(clock.monotonic())).await;
+            }
+            self.next_at = Some(clock.monotonic() + POLL_INTERVAL);
+            match self.poll_once(client).await {
+                Ok(()) => {
+                    if let Some(since) = self.away.take() {
+                        self.ready.push_front(ConnectionChange::Online { since }.into());
+                    }
+                }
+                Err(error) if !error.is_unavailable() || !self.is_started => return Err(error),
+                Err(error) if self.away.is_none() => {
+                    let since = clock.now();
+                    self.away = Some(since);
+                    let reason = error.to_string();
+                    self.ready.push_back(ConnectionChange::Offline { since, reason }.into());
+                }
+                Err(_) => {}
+            }
+        }
+    }
+
+    async fn poll_once(&mut self, client: &Client) -> Result<(), Error> {
+        if !self.is_started {
+            self.ready.push_back(Update::Reset);
+        }
+        if self.filter.incidents {
+            self.incidents(client).await?;
+        }
+        if self.filter.entries {
+            self.entries(client).await?;
+        }
+        if !std::mem::replace(&mut self.is_started, true) {
+            self.ready.push_back(Update::Synced);
+        }
+        Ok(())
+    }
+
+    async fn incidents(&mut self, client: &Client) -> Result<(), Error> {
+        if let Some(id) = self.filter.incident_id.clone() {
+            let incident = incidents::get(client, &id).await?;
+            self.observe(id, incident);
+            return Ok(());
+        }
+        let request = Request::get("/incidents")
+            .with("statuses[]", "triggered")
+            .with("statuses[]", "acknowledged")
+            .with("date_range", "all")
+            .with("sort_by", "incident_number:desc");
+        let listed = pages::list(client, &request, "incidents", INCIDENTS_MAX).await?.items;
+        let mut gone: BTreeMap<String, ()> = self.known.keys().map(|id| (id.clone(), ())).collect();
+        for incident in listed {
+            let id = text(&incident["id"]).to_owned();
+            gone.remove(&id);
+            self.observe(id, incident);
+        }
+        for id in gone.into_keys().take(CLOSED_MAX) {
+            match incidents::get(client, &id).await {
+                Ok(incident) if incident["status"] == "resolved" => {
+                    self.known.remove(&id);
+                    self.ready.push_back(Update::Incident(incident));
+                }
+                Ok(incident) => self.observe(id, incident),
+                Err(Error::NotFound { .. }) => _ = self.known.remove(&id),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    fn observe(&mut self, id: String, incident: Value) {
+        if self.known.get(&id) != Some(&incident) {
+            self.known.insert(id, incident.clone());
+            self.ready.push_back(Update::Incident(incident));
+        }
+    }
+
+    /// The first round only finds where to start: earlier entries are up to the command.
+    async fn entries(&mut self, client: &Client) -> Result<(), Error> {
+        let path = match &self.filter.incident_id {
+            Some(id) => format!("/incidents/{id}/log_entries"),
+            None => "/log_entries".to_owned(),
+        };
+        let mut request = Request::get(path);
+        if let Some(since) = &self.since {
+            request = request.with("since", since);
+        }
+        let most = if self.is_started { ENTRIES_MAX } else { 100 };
+        let listed = pages::list(client, &request, "log_entries", most).await?.items;
+        for entry in listed.into_iter().rev() {
+            if self.since.as_deref().is_none_or(|since| since < text(&entry["created_at"])) {
+                self.since = Some(text(&entry["created_at"]).to_owned());
+            }
+            if self.seen.add(text(&entry["id"])) && self.is_started {
+                self.ready.push_back(Update::Entry(entry));
+            }
+        }
+        if self.since.is_none() {
+            self.since = Some(client.clock().now().to_iso());
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,168 @@
+//! `pd log`: an incident's timeline.
+
+use pd_client::pages::{self, PagedItems};
+use pd_client::{Client, Request};
+use serde_json::Value;
+
+use super::follow::{self, SeenIds, Update, UpdateFilter, Updates};
+use super::view::{self, field, summary, text};
+use crate::error::Exit;
+use crate::output::{Cell, Column, column, shrinking, wide};
+use crate::session::{Session, find_incident};
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd log 12
+  $ pd log disk-db-1 -o jsonl
+
+  Follow it:
+  $ pd log 12 -f
+
+  Follow all incidents, for a program:
+  $ pd log -f -o jsonl";
+
+/// Default limits of entries: of one incident, and of all.
+const ENTRIES_OF_INCIDENT: u32 = 1_000;
+const ENTRIES_OF_ALL: u32 = 10;
+/// Maximum number of entries that are fetched after the server was unreachable.
+const MISSED_MAX: usize = 1_000;
+
+/// Columns of followed entries.
+pub(crate) const FOLLOW_COLUMNS: [Column; 5] = [
+    column("WHEN", |it, moment| follow::time_cell(&it["created_at"], moment)),
+    column("INCIDENT", |it, _| Cell::new(incident_number(it))),
+    shrinking("WHAT", |it, moment| Cell::new(view::entry_text(it, moment))),
+    wide("WHO", |it, _| summary(&it["agent"])),
+    wide("ID", |it, _| field(it, "id")),
+];
+
+/// `#12`, the beginning of an incident's summary.
+fn incident_number(entry: &Value) -> &str {
+    let summary = text(&entry["incident"]["summary"]);
+    let number = summary.strip_prefix('[').and_then(|rest| rest.split_once(']'));
+    number.map_or(summary, |(number, _)| number)
+}
+
+/// Show an incident's timeline
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// Its number, id or dedup key; --follow works without one, for all incidents
+    #[arg(value_name = "INCIDENT", required_unless_present = "follow")]
+    incident: Option<String>,
+    /// Follow new entries until Ctrl-C
+    #[arg(short, long)]
+    follow: bool,
+    /// Maximum number of latest entries [default: 1000 of an incident, 10 of all]
+    #[arg(short = 'n', long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    limit: Option<u32>,
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let id = match args.incident {
+        Some(name) => Some(text(&find_incident(&client, name).await?["id"]).to_owned()),
+        None => None,
+    };
+    let limit =
+        args.limit.unwrap_or(if id.is_some() { ENTRIES_OF_INCIDENT } else { ENTRIES_OF_ALL }) as usize;
+    if args.follow {
+        return follow(session, &client, id.as_deref(), limit).await;
+    }
+    let mut log = latest(&client, id.as_deref(), limit).await?;
+    log.items.reverse();
+    session.out.allow_pager();
+    session.out.list("log_entry", &log.items, &view::TIMELINE_COLUMNS, session.now())?;
+    if log.more {
+        session.out.note("there are earlier ones: give a higher --limit");
+    }
+    Ok(Exit::Ok)
+}
+
+/// The latest entries of an incident or of all, newest first.
+pub(crate) async fn latest(
+    client: &Client,
+    id: Option<&str>,
+    limit: usize,
+) -> Result<PagedItems, pd_client::Error> {
+    pages::list(client, &request(id), "log_entries", limit).await
+}
+
+fn request(id: Option<&str>) -> Request {
+    match id {
+        Some(id) => Request::get(format!("/incidents/{id}/log_entries")),
+        None => Request::get("/log_entries"),
+    }
+}
+
+async fn follow(
+    session: &mut Session,
+    client: &Client,
+    id: Option<&str>,
+    limit: usize,
+) -> anyhow::Result<Exit> {
+    let wanted =
+        UpdateFilter { entries: true, incident_id: id.map(str::to_owned), ..UpdateFilter::default() };
+    let mut changes = Updates::new(client, wanted);
+    let mut shown = PrintedEntries::default();
+    // The stream's initial state may repeat or lack entries, so a list request replaces it.
+    let mut listed = false;
+    loop {
+        match changes.next().await? {
+            Update::Reset => listed = false,
+            Update::Synced => {
+                if !std::mem::replace(&mut listed, true) {
+                    let missed = shown.fetch_missed(client, id, limit).await?;
+                    for entry in missed {
+                        shown.print(session, &entry)?;
+                    }
+                }
+            }
+            Update::Entry(entry) if listed => shown.print(session, &entry)?,
+            Update::Entry(_) | Update::Incident(_) => {}
+            Update::Connection(change) => {
+                let text = change.text(session.now());
+                session.out.note(&text);
+            }
+        }
+    }
+}
+
+#[derive(Default)]
+struct PrintedEntries {
+    seen: SeenIds,
+    /// `created_at` of the newest printed entry.
+    newest: Option<String>,
+}
+
+impl PrintedEntries {
+    /// Entries since the newest printed one, oldest first; at first the latest `limit`.
+    async fn fetch_missed(
+        &self,
+        client: &Client,
+        id: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<Value>, pd_client::Error> {
+        let mut listed = match &self.newest {
+            None => latest(client, id, limit).await?,
+            Some(newest) => {
+                pages::list(client, &request(id).with("since", newest), "log_entries", MISSED_MAX).await?
+            }
+        };
+        listed.items.reverse();
+        Ok(listed.items)
+    }
+
+    fn print(&mut self, session: &mut Session, entry: &Value) -> anyhow::Result<()> {
+        if !self.seen.add(text(&entry["id"])) {
+            return Ok(());
+        }
+        let at = text(&entry["created_at"]);
+        if self.newest.as_deref().is_none_or(|newest| newest < at) {
+            self.newest = Some(at.to_owned());
+        }
+        let now = session.now();
+        session.out.print_item("log_entry", entry, &FOLLOW_COLUMNS, now)?;
+        Ok(())
+    }
+}

@@ -1,0 +1,103 @@
+//! `pd update` and `pd subscribe`: status updates for the subscribers of an incident.
+
+use http::Method;
+use pd_base::kind::Kind;
+use pd_client::incidents;
+use serde_json::json;
+
+use super::view::{self, text};
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::lookup;
+use crate::output::escape;
+use crate::session::{Session, find_incident, read_stdin};
+
+const UPDATE: &str = "\
+Examples:
+  $ pd update 12 'orders are slow; we have found the cause' --subject Shop
+  $ pd update 12 -";
+
+/// Send a status update to subscribers
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = UPDATE)]
+pub(crate) struct Update {
+    /// Its number, id or dedup key
+    #[arg(value_name = "INCIDENT")]
+    incident: String,
+    /// Text; `-` reads it from standard input
+    #[arg(value_name = "TEXT")]
+    text: String,
+    /// Subject
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    subject: String,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+pub(crate) async fn update(session: &mut Session, args: Update) -> anyhow::Result<Exit> {
+    let message = if args.text == "-" { read_stdin()? } else { args.text };
+    let message = message.trim();
+    if message.is_empty() {
+        anyhow::bail!(CliError::usage("the status update is empty", "write something"));
+    }
+    let client = session.client().await?;
+    let incident = find_incident(&client, args.incident).await?;
+    let path = format!("/incidents/{}/status_updates", text(&incident["id"]));
+    let body = json!({"message": message, "subject": args.subject});
+    let what = format!("send a status update to the subscribers of {}", view::headline(&incident));
+    if let Some(exit) = args.dry.report(session, "status_update", &body, &what)? {
+        return Ok(exit);
+    }
+    let update = incidents::submit(&client, Method::POST, &path, body, "status_update").await?;
+    let now = session.now();
+    let describe =
+        |_: &_| format!("sent a status update to the subscribers of {}", view::headline(&incident));
+    session.out.object("status_update", &update, describe, now)?;
+    Ok(Exit::Ok)
+}
+
+const SUBSCRIBE: &str = "\
+Examples:
+  $ pd subscribe 12 --user boss@example.org
+  $ pd subscribe 12 --user boss@example.org --remove";
+
+/// Subscribe users to status updates
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = SUBSCRIBE)]
+pub(crate) struct Subscribe {
+    /// Its number, id or dedup key
+    #[arg(value_name = "INCIDENT")]
+    incident: String,
+    /// A user, by name, e-mail address or id, or `me`; may be given several times
+    #[arg(long, value_name = "USER", required = true)]
+    user: Vec<String>,
+    /// Unsubscribe instead
+    #[arg(long)]
+    remove: bool,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+pub(crate) async fn subscribe(session: &mut Session, args: Subscribe) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let users = lookup::ids(&client, Kind::User, &args.user).await?;
+    let incident = find_incident(&client, args.incident).await?;
+    let subscribers: Vec<_> =
+        users.iter().map(|id| json!({"subscriber_id": id, "subscriber_type": "user"})).collect();
+    let (part, name, verb, to) = if args.remove {
+        ("unsubscribe", "deleted_count", "unsubscribe", "from")
+    } else {
+        ("subscribers", "subscriptions", "subscribe", "to")
+    };
+    let (who, headline) = (escape(&args.user.join(", ")), view::headline(&incident));
+    let path = format!("/incidents/{}/status_updates/{part}", text(&incident["id"]));
+    let body = json!({ "subscribers": subscribers });
+    let what = format!("{verb} {who} {to} {headline}");
+    if let Some(exit) = args.dry.report(session, "subscription", &body, &what)? {
+        return Ok(exit);
+    }
+    let came = incidents::submit(&client, Method::POST, &path, body, name).await?;
+    let now = session.now();
+    session.out.object("subscription", &came, |_| format!("{who} {verb}d {to} {headline}"), now)?;
+    Ok(Exit::Ok)
+}

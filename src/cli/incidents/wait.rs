@@ -1,0 +1,178 @@
+//! `pd wait`: waits until an incident is acknowledged or resolved.
+
+use std::time::Duration;
+
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches};
+use pd_base::clock::within;
+use pd_client::{Client, incidents};
+use serde_json::Value;
+
+use super::follow::{SeenIds, Update, UpdateFilter, Updates};
+use super::log;
+use super::view::{headline, text};
+use crate::error::{CliError, Exit};
+use crate::session::{Session, find_incident};
+use crate::time_args::length;
+
+/// Timeout of one request, as `--timeout` limits the whole wait here.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+const ENTRIES_MAX: usize = 1_000;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd wait 12 --for acknowledged --timeout 15m
+  $ pd wait disk-db-1 --for resolved -o json
+
+  In a script that has just opened one:
+  $ pd wait deploy-7 --for acknowledged --timeout 30m";
+
+/// Wait until an incident is acknowledged or resolved
+///
+/// Prints its timeline meanwhile. Exits with 0 when it has the status, or had it already, and with 6 on timeout. A
+/// resolved incident ends both kinds of waiting, as it needs no acknowledgement.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// Its number, id or dedup key
+    #[arg(value_name = "INCIDENT")]
+    incident: String,
+    /// Status to wait for
+    #[arg(long = "for", value_name = "STATUS", value_enum)]
+    until: AwaitedStatus,
+    #[command(flatten)]
+    limit: WaitTimeout,
+}
+
+/// `--timeout` of the whole wait, instead of one request as in other commands.
+#[derive(Debug)]
+struct WaitTimeout(Option<Duration>);
+
+/// Must be the id of the global option, which this one replaces.
+const TIMEOUT: &str = "timeout";
+
+impl clap::Args for WaitTimeout {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        let help = "Maximum time to wait [default: forever]";
+        let timeout = Arg::new(TIMEOUT).long(TIMEOUT).value_name("DURATION").help(help);
+        command.arg(timeout.value_parser(length))
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        Self::augment_args(command)
+    }
+}
+
+impl clap::FromArgMatches for WaitTimeout {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        // The default and PD_TIMEOUT limit one request.
+        let typed = matches.value_source(TIMEOUT) == Some(ValueSource::CommandLine);
+        Ok(Self(matches.get_one(TIMEOUT).copied().filter(|_| typed)))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
+enum AwaitedStatus {
+    Acknowledged,
+    Resolved,
+}
+
+impl AwaitedStatus {
+    fn is_reached(self, incident: &Value) -> bool {
+        match text(&incident["status"]) {
+            "resolved" => true,
+            "acknowledged" => self == Self::Acknowledged,
+            _ => false,
+        }
+    }
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    if args.limit.0.is_some() {
+        session.global.timeout = REQUEST_TIMEOUT;
+    }
+    let client = session.client().await?;
+    let mut known = find_incident(&client, args.incident).await?;
+    let clock = session.clock().clone();
+    let limit = args.limit.0.unwrap_or(Duration::MAX);
+    let waited = within(&*clock, limit, wait(session, &client, &mut known, args.until)).await;
+    match waited {
+        Some(done) => done?,
+        None => {
+            let (name, status) = (headline(&known), text(&known["status"]));
+            return Err(CliError::timed_out(format!("timed out: {name} is still {status}")).into());
+        }
+    }
+    let now = session.now();
+    if session.out.is_text() {
+        session.out.note(&format!("{} is {}", headline(&known), text(&known["status"])));
+        return Ok(Exit::Ok);
+    }
+    session.out.object("incident", &known, |_| String::new(), now)?;
+    Ok(Exit::Ok)
+}
+
+/// Returns when the incident has the status; keeps its latest state in `known`.
+async fn wait(
+    session: &mut Session,
+    client: &Client,
+    known: &mut Value,
+    until: AwaitedStatus,
+) -> anyhow::Result<()> {
+    if until.is_reached(known) {
+        return Ok(());
+    }
+    let id = text(&known["id"]).to_owned();
+    let mut changes =
+        Updates::new(client, UpdateFilter { incidents: true, entries: true, incident_id: Some(id.clone()) });
+    let mut seen = SeenIds::default();
+    // Skip earlier entries; `pd log` shows them.
+    for entry in log::latest(client, Some(&id), ENTRIES_MAX).await?.items {
+        seen.add(text(&entry["id"]));
+    }
+    loop {
+        let reached = match changes.next().await? {
+            Update::Incident(incident) => {
+                *known = incident;
+                until.is_reached(known)
+            }
+            Update::Entry(entry) => {
+                print_entry(session, &mut seen, &entry)?;
+                false
+            }
+            // The stream does not repeat incidents that were resolved while disconnected.
+            Update::Synced => {
+                *known = incidents::find(client, &id).await?;
+                until.is_reached(known)
+            }
+            Update::Reset => false,
+            Update::Connection(change) => {
+                let text = change.text(session.now());
+                session.out.note(&text);
+                false
+            }
+        };
+        if reached {
+            break;
+        }
+    }
+    // The entries that say who did it may arrive after the incident.
+    for entry in log::latest(client, Some(&id), ENTRIES_MAX).await?.items.iter().rev() {
+        print_entry(session, &mut seen, entry)?;
+    }
+    Ok(())
+}
+
+fn print_entry(session: &mut Session, seen: &mut SeenIds, entry: &Value) -> anyhow::Result<()> {
+    if seen.add(text(&entry["id"])) && session.out.is_text() {
+        let now = session.now();
+        session.out.print_item("log_entry", entry, &log::FOLLOW_COLUMNS, now)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,185 @@
+//! `pd watch`: prints incidents as they open and change status.
+
+mod jobs;
+mod notify;
+mod tracker;
+
+use std::ffi::OsString;
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_client::{Client, Error, incidents};
+use serde_json::{Value, json};
+
+use self::jobs::Jobs;
+use self::tracker::{IncidentChange, Tracker};
+use super::follow::{self, Update, UpdateFilter, Updates};
+use super::view::{self, field, summary, text};
+use crate::error::Exit;
+use crate::lookup;
+use crate::output::{Cell, Column, column, escape, shrinking, wide};
+use crate::session::Session;
+use crate::time_args::length;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd watch
+  $ pd watch --service database --urgency high --notify
+
+  Run a command for each new incident, with its JSON on standard input:
+  $ pd watch --exec 'jq .title >> titles.txt'
+  $ pd watch --exec 'espeak \"incident $PD_INCIDENT_NUMBER: $PD_INCIDENT_TITLE\"'
+
+  For a program:
+  $ pd watch -o jsonl";
+
+/// Print incidents as they change
+///
+/// With --exec, a shell runs a command for each incident that opens. It gets the incident as JSON on standard input,
+/// and PD_INCIDENT_ID, _NUMBER, _TITLE, _STATUS, _URGENCY, _SERVICE, _KEY and _URL in its environment. At most four
+/// commands run at a time; their output goes to standard error. An incident that pages nobody for now opens when it
+/// pages a user.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// Only this service, by name or id; may be given several times
+    #[arg(long, value_name = "SERVICE")]
+    service: Vec<String>,
+    /// Only with this urgency
+    #[arg(long, value_name = "URGENCY", value_parser = ["high", "low"])]
+    urgency: Option<String>,
+    /// Ring the terminal's bell and show a notification (OSC 9) when an incident opens
+    #[arg(long)]
+    notify: bool,
+    /// Run this shell command for each incident that opens
+    #[arg(long, value_name = "COMMAND")]
+    exec: Option<OsString>,
+    /// Timeout of that command
+    #[arg(long, value_name = "DURATION", default_value = "60s", requires = "exec", value_parser = length)]
+    exec_limit: Duration,
+}
+
+const COLUMNS: [Column; 8] = [
+    column("WHEN", |it, moment| follow::time_cell(&it["at"], moment)),
+    column("EVENT", |it, _| {
+        let event = text(&it["event"]);
+        Cell::new(event).tone(view::status_tone(if event == "opened" { "triggered" } else { event }))
+    }),
+    column("NUMBER", |it, _| Cell::new(number(it))),
+    column("URGENCY", |it, _| Cell::new(text(&it["incident"]["urgency"]))),
+    column("SERVICE", |it, _| summary(&it["incident"]["service"])),
+    shrinking("TITLE", |it, _| Cell::new(text(&it["incident"]["title"]))),
+    column("WHO", |it, _| Cell::new(who(it))),
+    wide("ID", |it, _| field(it, "id")),
+];
+
+fn number(it: &Value) -> String {
+    it["incident"]["incident_number"].as_u64().map(|number| format!("#{number}")).unwrap_or_default()
+}
+
+/// Who is paged, or who did it.
+fn who(it: &Value) -> String {
+    let incident = &it["incident"];
+    match text(&it["event"]) {
+        "opened" | "triggered" => view::assignees(incident),
+        _ => text(&incident["last_status_change_by"]["summary"]).to_owned(),
+    }
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let services = lookup::ids(&client, Kind::Service, &args.service).await?;
+    let mut changes = Updates::new(&client, UpdateFilter { incidents: true, ..UpdateFilter::default() });
+    let mut watch = IncidentWatcher {
+        jobs: args.exec.map(|command| Jobs::new(command, args.exec_limit, session.clock().clone())),
+        notify: args.notify,
+        services,
+        urgency: args.urgency,
+        tracker: Tracker::default(),
+    };
+    loop {
+        tokio::select! {
+            biased;
+            failure = Jobs::next_failure(&mut watch.jobs) => session.out.warn(&escape(&failure)),
+            news = changes.next() => watch.handle(session, &client, news?, &changes).await?,
+        }
+    }
+}
+
+struct IncidentWatcher {
+    tracker: Tracker,
+    /// Ids of the services to show; empty: all.
+    services: Vec<String>,
+    urgency: Option<String>,
+    notify: bool,
+    jobs: Option<Jobs>,
+}
+
+impl IncidentWatcher {
+    async fn handle(
+        &mut self,
+        session: &mut Session,
+        client: &Client,
+        news: Update,
+        changes: &Updates,
+    ) -> anyhow::Result<()> {
+        match news {
+            Update::Reset => self.tracker.start_sync(changes.began()),
+            Update::Incident(incident) => self.observe(session, incident)?,
+            Update::Synced => {
+                if session.out.is_text() && self.tracker.is_first_sync() {
+                    let open = self.tracker.open_count();
+                    session.out.note(&format!("watching; {open} open now"));
+                }
+                for id in self.tracker.synced() {
+                    match incidents::get(client, &id).await {
+                        // It no longer exists.
+                        Err(Error::NotFound { .. }) => {}
+                        answer => self.observe(session, answer?)?,
+                    }
+                }
+            }
+            Update::Entry(_) => {}
+            Update::Connection(change) => {
+                let text = change.text(session.now());
+                session.out.note(&text);
+            }
+        }
+        Ok(())
+    }
+
+    fn observe(&mut self, session: &mut Session, incident: Value) -> anyhow::Result<()> {
+        let happened = self.tracker.observe(&incident);
+        let wanted = self.urgency.as_deref().is_none_or(|urgency| urgency == text(&incident["urgency"]))
+            && (self.services.is_empty()
+                || self.services.iter().any(|id| id == text(&incident["service"]["id"])));
+        for what in happened.into_iter().filter(|_| wanted) {
+            self.print(session, what, &incident)?;
+        }
+        Ok(())
+    }
+
+    fn print(&mut self, session: &mut Session, what: IncidentChange, incident: &Value) -> anyhow::Result<()> {
+        let opened = what == IncidentChange::Opened;
+        let at = if opened { &incident["created_at"] } else { &incident["last_status_change_at"] };
+        let event = json!({"id": incident["id"], "event": what.as_str(), "at": at, "incident": incident});
+        let now = session.now();
+        session.out.print_item("incident", &event, &COLUMNS, now)?;
+        if !opened {
+            return Ok(());
+        }
+        if self.notify {
+            notify::notify(&format!(
+                "{}: {}",
+                text(&incident["service"]["summary"]),
+                view::headline(incident)
+            ));
+        }
+        if let Some(jobs) = &mut self.jobs
+            && let Err(reason) = jobs.add(incident)
+        {
+            session.out.warn(&escape(&reason));
+        }
+        Ok(())
+    }
+}

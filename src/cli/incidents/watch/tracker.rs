@@ -1,0 +1,185 @@
+//! Derives what happened to an incident from its current and its last known state. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pd_base::time::Timestamp;
+use serde_json::Value;
+
+use super::super::view::text;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum IncidentChange {
+    Opened,
+    Acknowledged,
+    /// Again, after it was acknowledged or resolved.
+    Triggered,
+    Resolved,
+}
+
+impl IncidentChange {
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Opened => "opened",
+            Self::Acknowledged => "acknowledged",
+            Self::Triggered => "triggered",
+            Self::Resolved => "resolved",
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Status {
+    /// It pages nobody for now.
+    Held,
+    Triggered,
+    Acknowledged,
+}
+
+/// The last known state of the open incidents.
+#[derive(Debug, Default)]
+pub(super) struct Tracker {
+    known: BTreeMap<String, Status>,
+    /// Start of the tracking. An incident that was opened earlier is not reported.
+    began: Option<Timestamp>,
+    /// During a sync: incidents that are not confirmed as open yet.
+    unconfirmed: Option<BTreeSet<String>>,
+    /// Whether the first sync is complete.
+    synced: bool,
+}
+
+impl Tracker {
+    /// Starts a sync: all open incidents follow.
+    pub(super) fn start_sync(&mut self, began: Timestamp) {
+        self.began.get_or_insert(began);
+        self.unconfirmed = Some(self.known.keys().cloned().collect());
+    }
+
+    /// Whether the first sync is not complete yet.
+    pub(super) fn is_first_sync(&self) -> bool {
+        !self.synced
+    }
+
+    /// Number of open incidents that are not held.
+    pub(super) fn open_count(&self) -> usize {
+        self.known.values().filter(|status| **status != Status::Held).count()
+    }
+
+    /// Ends a sync; returns the incidents that it did not confirm as open.
+    pub(super) fn synced(&mut self) -> BTreeSet<String> {
+        self.synced = true;
+        self.unconfirmed.take().unwrap_or_default()
+    }
+
+    /// Updates an incident; returns what happened to it.
+    pub(super) fn observe(&mut self, incident: &Value) -> Vec<IncidentChange> {
+        let id = text(&incident["id"]);
+        if let Some(doubtful) = &mut self.unconfirmed {
+            doubtful.remove(id);
+        }
+        let known = self.known.get(id).copied();
+        let status = match text(&incident["status"]) {
+            "triggered" if incident["hold"].is_object() => Some(Status::Held),
+            "triggered" => Some(Status::Triggered),
+            "acknowledged" => Some(Status::Acknowledged),
+            _ => None,
+        };
+        match status {
+            Some(status) => _ = self.known.insert(id.to_owned(), status),
+            None => _ = self.known.remove(id),
+        }
+        if !self.synced {
+            return Vec::new();
+        }
+        use IncidentChange::{Acknowledged, Opened, Resolved, Triggered};
+        match (known, status) {
+            (None | Some(Status::Held), Some(Status::Triggered)) => vec![Opened],
+            (None | Some(Status::Held), Some(Status::Acknowledged)) => vec![Opened, Acknowledged],
+            // It was opened and resolved between two updates.
+            (None, None) if self.is_new(incident) => vec![Opened, Resolved],
+            (None | Some(Status::Held), Some(Status::Held) | None) => Vec::new(),
+            (Some(Status::Acknowledged), Some(Status::Triggered)) => vec![Triggered],
+            (Some(Status::Triggered), Some(Status::Acknowledged)) => vec![Acknowledged],
+            (Some(Status::Triggered | Status::Acknowledged), None) => vec![Resolved],
+            (Some(Status::Triggered | Status::Acknowledged), Some(_)) => Vec::new(),
+        }
+    }
+
+    fn is_new(&self, incident: &Value) -> bool {
+        let created = Timestamp::parse(text(&incident["created_at"]));
+        // Times of incidents have no fractions of seconds.
+        let second = std::time::Duration::from_secs(1);
+        created.is_some_and(|at| self.began.is_some_and(|began| began <= at.plus(second)))
+            && !incident["hold"].is_object()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn incident(id: &str, status: &str, created_at: &str) -> Value {
+        let hold = if status == "held" { json!({"type": "paused"}) } else { Value::Null };
+        let status = if status == "held" { "triggered" } else { status };
+        json!({"id": id, "status": status, "created_at": created_at, "hold": hold})
+    }
+
+    const BEFORE: &str = "2026-01-05T06:00:00Z";
+    const AFTER: &str = "2026-01-05T08:00:00Z";
+
+    fn tracker() -> Tracker {
+        let mut tracker = Tracker::default();
+        tracker.start_sync(Timestamp::parse("2026-01-05T07:00:00Z").unwrap_or(Timestamp::EPOCH));
+        for (id, status) in [("t", "triggered"), ("a", "acknowledged"), ("h", "held")] {
+            assert!(tracker.is_first_sync());
+            assert_eq!(tracker.observe(&incident(id, status, BEFORE)), []);
+        }
+        assert_eq!((tracker.open_count(), tracker.synced().len(), tracker.is_first_sync()), (2, 0, false));
+        tracker
+    }
+
+    #[test]
+    fn tells_what_has_happened() {
+        for (id, statuses, created_at, expected) in [
+            (
+                "n",
+                vec!["triggered", "acknowledged", "triggered", "resolved"],
+                AFTER,
+                vec!["opened", "acknowledged", "triggered", "resolved"],
+            ),
+            ("n", vec!["triggered", "triggered"], AFTER, vec!["opened"]),
+            ("n", vec!["acknowledged"], AFTER, vec!["opened", "acknowledged"]),
+            ("n", vec!["resolved"], AFTER, vec!["opened", "resolved"]),
+            ("n", vec!["held", "held", "resolved"], AFTER, vec![]),
+            ("n", vec!["held", "triggered"], AFTER, vec!["opened"]),
+            // A note on an incident that ended long ago.
+            ("n", vec!["resolved"], BEFORE, vec![]),
+            // It was reopened.
+            ("n", vec!["triggered"], BEFORE, vec!["opened"]),
+            ("t", vec!["triggered", "resolved", "triggered"], BEFORE, vec!["resolved", "opened"]),
+            ("a", vec!["acknowledged", "resolved"], BEFORE, vec!["resolved"]),
+            ("h", vec!["triggered", "held"], BEFORE, vec!["opened"]),
+        ] {
+            let mut tracker = tracker();
+            let told: Vec<_> = statuses
+                .iter()
+                .flat_map(|status| tracker.observe(&incident(id, status, created_at)))
+                .map(IncidentChange::as_str)
+                .collect();
+            assert_eq!(told, expected, "{id} {statuses:?}");
+        }
+    }
+
+    #[test]
+    fn what_happened_while_nobody_told_is_told_afterwards() {
+        let mut tracker = tracker();
+        tracker.start_sync(Timestamp::EPOCH);
+        assert_eq!(tracker.observe(&incident("t", "acknowledged", BEFORE)), [IncidentChange::Acknowledged]);
+        assert_eq!(tracker.observe(&incident("n", "triggered", AFTER)), [IncidentChange::Opened]);
+        assert_eq!(tracker.observe(&incident("h", "held", BEFORE)), []);
+        let doubtful: Vec<_> = tracker.synced().into_iter().collect();
+        assert_eq!(doubtful, ["a"]);
+        assert_eq!(tracker.observe(&incident("a", "resolved", BEFORE)), [IncidentChange::Resolved]);
+    }
+}

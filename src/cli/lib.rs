@@ -1,0 +1,364 @@
+//! The command line: one file per command, on top of [`pd_client`].
+//!
+//! `error` maps every error to its message, hint and exit code; `output` is the only place that writes.
+
+mod child;
+mod client;
+mod configuration;
+mod dry_run;
+mod error;
+mod global;
+mod incidents;
+mod input;
+mod lookup;
+mod object;
+mod on_call;
+mod output;
+mod pagerduty_cli;
+mod references;
+mod server;
+mod services;
+mod session;
+mod suggestions;
+#[cfg(test)]
+mod tests;
+mod time_args;
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use pd_client::Secret;
+
+use crate::client::{api, complete, completions, context, help, man, overview, spool};
+use crate::configuration::{apply, audit, export, import, key, setup};
+use crate::incidents::{
+    ack, change, explain, link, list, log, merge, message, note, open, pick, resolve, responder, show,
+    snooze, trigger, tui, unack, undo, update, wait, watch,
+};
+use crate::on_call::{
+    calendar, check, feed, oncall, overrides, policy, report, schedule, team, team_channel, user,
+};
+use crate::server::{
+    admin, backup, config, demo, doctor, drill, journal, recover, restore, serve, status, store,
+};
+use crate::services::{
+    change_event, exec, forward, heartbeat, ingest, integration, maintenance, route, rule, service, simulate,
+    webhook,
+};
+use error::Exit;
+use global::Global;
+use output::Output;
+use pagerduty_cli::Translation;
+use session::Session;
+
+const QUICK_START: &str = "\
+On-call alerting that loses nothing.
+
+Usage: pd COMMAND
+
+Common commands:
+  tui               Open the terminal UI; `pd` alone does, on a terminal
+  trigger SUMMARY   Trigger an incident
+  list              List open incidents
+  show INCIDENT     Show an incident with its alerts and timeline
+  watch             Print incidents as they change
+  ack INCIDENT...   Acknowledge incidents
+  resolve INCIDENT  Resolve an incident
+  snooze INCIDENT   Snooze an incident
+  note INCIDENT     Add a note
+  oncall            Show who is on call
+  undo              Undo your last action
+  status            Show server status
+  doctor            Diagnose client and server problems
+  demo              Run a demo server
+  serve             Run the server
+
+An incident is named by its number, id or dedup key.
+`pd --help` lists all commands, `pd COMMAND --help` has examples.";
+
+/// On-call alerting that loses nothing
+#[derive(Debug, Parser)]
+#[command(name = "pd", version, after_long_help = help_footer(), disable_help_subcommand = true)]
+struct Cli {
+    #[command(flatten)]
+    global: Global,
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+/// In the order and the groups of `pd --help`, which begin with the commands that `overview` names.
+#[derive(Debug, Subcommand)]
+enum Command {
+    Trigger(trigger::Args),
+    List(list::Args),
+    Show(show::Args),
+    Watch(watch::Args),
+    #[command(visible_alias = "acknowledge")]
+    Ack(ack::Args),
+    Resolve(resolve::Args),
+    Snooze(snooze::Args),
+    Undo(undo::Args),
+    Note(note::Args),
+    Tui(tui::Args),
+    Log(log::Args),
+    Wait(wait::Args),
+    Unack(unack::Args),
+    Assign(change::Assign),
+    Escalate(change::Escalate),
+    Merge(merge::Args),
+    Urgency(change::Urgency),
+    Priority(change::Priority),
+    Responder(responder::Args),
+    Link(link::Args),
+    Update(update::Update),
+    Subscribe(update::Subscribe),
+    Open(open::Args),
+    Explain(explain::Args),
+    Message(message::Args),
+    Oncall(oncall::Args),
+    Schedule(schedule::Args),
+    Override(overrides::Args),
+    Policy(policy::Args),
+    User(user::Args),
+    Team(team::Args),
+    Channel(team_channel::Args),
+    Calendar(calendar::Args),
+    Feed(feed::Args),
+    Check(check::Args),
+    Report(report::Args),
+    Service(service::Args),
+    Rule(rule::Args),
+    Maintenance(maintenance::Args),
+    Integration(integration::Args),
+    Change(change_event::Args),
+    Ingest(ingest::Args),
+    Route(route::Args),
+    Simulate(Box<simulate::Args>),
+    Heartbeat(heartbeat::Args),
+    Exec(exec::Args),
+    Webhook(webhook::Args),
+    Forward(forward::Args),
+    Apply(apply::Args),
+    Export(export::Args),
+    Setup(setup::Args),
+    Import(import::Args),
+    Audit(audit::Args),
+    Key(key::Args),
+    Serve(serve::Args),
+    Status(status::Args),
+    Doctor(doctor::Args),
+    Demo(demo::Args),
+    Drill(drill::Args),
+    Backup(backup::Args),
+    Restore(restore::Args),
+    Recover(recover::Args),
+    Journal(journal::Args),
+    Store(store::Args),
+    Config(config::Args),
+    Admin(admin::Args),
+    Context(context::Args),
+    Api(api::Args),
+    Spool(spool::Args),
+    Completions(completions::Args),
+    Man(man::Args),
+    Help(help::Args),
+}
+
+/// The definition with the help of `pd` itself.
+fn definition() -> clap::Command {
+    let command = Cli::command();
+    let help = overview::template(&command);
+    command.help_template(help)
+}
+
+fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
+    let matches = definition().try_get_matches_from(args)?;
+    let mut cli = Cli::from_arg_matches(&matches)?;
+    cli.global.sources = global::sources(&matches);
+    Ok(cli)
+}
+
+/// Parses arguments of `pd`, or else of PagerDuty's community CLI. `Err`: the error is already printed.
+fn parse_or_translate(args: &[OsString]) -> Result<Cli, ExitCode> {
+    let problem = match parse(args) {
+        Ok(cli) => return Ok(cli),
+        Err(problem) if !problem.use_stderr() => return Err(print_clap_error(&problem, args)),
+        Err(mut problem) => {
+            suggestions::suggest(&mut problem, Cli::command(), args);
+            problem
+        }
+    };
+    if let Some(incomplete) = pick::detect_incomplete(&problem, args) {
+        return prompt_for_missing(incomplete);
+    }
+    let words: Option<Vec<String>> = args.iter().skip(1).map(|arg| arg.to_str().map(str::to_owned)).collect();
+    match words.map_or(Translation::NotApplicable, |words| pagerduty_cli::translate(&words)) {
+        Translation::NotApplicable => Err(print_clap_error(&problem, args)),
+        Translation::Unsupported(complaint) => {
+            let mut out = Output::new(Global::for_errors(global::wants_json(args)).output_options());
+            Err(ExitCode::from(complaint.print(&mut out).code()))
+        }
+        Translation::Translated(said) => {
+            let program = args.first().cloned().unwrap_or_else(|| "pd".into());
+            let ours: Vec<OsString> =
+                std::iter::once(program).chain(said.args.into_iter().map(Into::into)).collect();
+            let mut cli = parse(&ours).map_err(|problem| print_clap_error(&problem, &ours))?;
+            cli.global.token = said.token.as_deref().map(Secret::new);
+            cli.global.from = said.from;
+            Ok(cli)
+        }
+    }
+}
+
+/// Prompts for the incidents that the command line lacks.
+fn prompt_for_missing(incomplete: pick::IncompleteCommand) -> Result<Cli, ExitCode> {
+    let mut session = Session::new(incomplete.global());
+    match incomplete.prompt(&mut session) {
+        Ok(pick::PromptResult::Args(args)) => {
+            parse(&args).map_err(|problem| print_clap_error(&problem, &args))
+        }
+        Ok(pick::PromptResult::Cancelled(exit)) => Err(ExitCode::from(exit.code())),
+        Err(error) => Err(ExitCode::from(session.report_error(&error).code())),
+    }
+}
+
+fn help_footer() -> String {
+    format!("{}\n\n{}", help::ENVIRONMENT, help::EXIT_CODES)
+}
+
+/// Parses the arguments, runs the command and returns its exit code.
+pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let args: Vec<OsString> = args.into_iter().collect();
+    if let Some(answered) = complete::run_if_requested(&args).or_else(|| output::run_if_helper(&args)) {
+        return answered;
+    }
+    if let [_, flag] = args.as_slice()
+        && (flag == "--version" || flag == "-V")
+    {
+        // Scripts call this often: skip building the definition of 100 commands.
+        let mut out = Output::new(Global::for_errors(false).output_options());
+        let _ = out.text(concat!("pd ", env!("CARGO_PKG_VERSION")));
+        return ExitCode::SUCCESS;
+    }
+    match parse_or_translate(&args) {
+        Ok(cli) => execute(cli),
+        Err(ended) => ended,
+    }
+}
+
+fn execute(mut cli: Cli) -> ExitCode {
+    let settled = cli.global.resolve_format();
+    let mut session = Session::new(cli.global);
+    if let Err(complaint) = settled {
+        return ExitCode::from(session.report_error(&complaint.into()).code());
+    }
+    let result = match cli.command {
+        Some(command) => command.run(&mut session),
+        None if tui::opens_by_default(&session) => Command::Tui(tui::Args::default()).run(&mut session),
+        None => session.out.text(QUICK_START).map(|()| Exit::Ok).map_err(Into::into),
+    };
+    let exit = result.unwrap_or_else(|error| session.report_error(&error));
+    ExitCode::from(exit.code())
+}
+
+impl Command {
+    fn run(self, session: &mut Session) -> anyhow::Result<Exit> {
+        match self {
+            Self::Trigger(args) => session.run_command(trigger::run, args),
+            Self::List(args) => session.run_command(list::run, args),
+            Self::Show(args) => session.run_command(show::run, args),
+            Self::Watch(args) => session.run_command(watch::run, args),
+            Self::Ack(args) => session.run_command(ack::run, args),
+            Self::Resolve(args) => session.run_command(resolve::run, args),
+            Self::Snooze(args) => session.run_command(snooze::run, args),
+            Self::Undo(args) => session.run_command(undo::run, args),
+            Self::Note(args) => session.run_command(note::run, args),
+            Self::Tui(args) => session.run_async(async |session| tui::run(session, args).await),
+            Self::Log(args) => session.run_command(log::run, args),
+            Self::Wait(args) => session.run_command(wait::run, args),
+            Self::Unack(args) => session.run_command(unack::run, args),
+            Self::Assign(args) => session.run_command(change::assign, args),
+            Self::Escalate(args) => session.run_command(change::escalate, args),
+            Self::Merge(args) => session.run_command(merge::run, args),
+            Self::Urgency(args) => session.run_command(change::urgency, args),
+            Self::Priority(args) => session.run_command(change::priority, args),
+            Self::Responder(args) => session.run_command(responder::run, args),
+            Self::Link(args) => session.run_command(link::run, args),
+            Self::Update(args) => session.run_command(update::update, args),
+            Self::Subscribe(args) => session.run_command(update::subscribe, args),
+            Self::Open(args) => session.run_command(open::run, args),
+            Self::Explain(args) => session.run_command(explain::run, args),
+            Self::Message(args) => session.run_command(message::run, args),
+            Self::Oncall(args) => session.run_command(oncall::run, args),
+            Self::Schedule(args) => session.run_command(schedule::run, args),
+            Self::Override(args) => session.run_command(overrides::run, args),
+            Self::Policy(args) => session.run_command(policy::run, args),
+            Self::User(args) => session.run_command(user::run, args),
+            Self::Team(args) => session.run_command(team::run, args),
+            Self::Calendar(args) => session.run_command(calendar::run, args),
+            Self::Feed(args) => session.run_command(feed::run, args),
+            Self::Check(args) => session.run_command(check::run, args),
+            Self::Service(args) => session.run_command(service::run, args),
+            Self::Rule(args) => session.run_command(rule::run, args),
+            Self::Maintenance(args) => session.run_command(maintenance::run, args),
+            Self::Integration(args) => session.run_command(integration::run, args),
+            Self::Change(args) => session.run_command(change_event::run, args),
+            Self::Ingest(args) => session.run_command(ingest::run, args),
+            Self::Route(args) => session.run_command(route::run, args),
+            Self::Simulate(args) => session.run_command(simulate::run, *args),
+            Self::Heartbeat(args) => session.run_command(heartbeat::run, args),
+            Self::Exec(args) => exec::run(session, args),
+            Self::Channel(args) => session.run_command(team_channel::run, args),
+            Self::Webhook(args) => session.run_command(webhook::run, args),
+            Self::Forward(args) => session.run_command(forward::run, args),
+            Self::Report(args) => session.run_command(report::run, args),
+            // Without a handler, Ctrl-C also ends it while it waits for an answer.
+            Self::Setup(args) => session.run_async(async |session| setup::run(session, args).await),
+            Self::Apply(args) => session.run_command(apply::run, args),
+            Self::Export(args) => session.run_command(export::run, args),
+            Self::Import(args) => session.with_private_files().run_command(import::run, args),
+            Self::Audit(args) => session.run_command(audit::run, args),
+            Self::Key(args) => session.run_command(key::run, args),
+            Self::Serve(args) => serve::run(session.with_private_files(), args),
+            Self::Status(args) => session.run_command(status::run, args),
+            Self::Doctor(args) => session.run_command(doctor::run, args),
+            Self::Demo(args) => demo::run(session.with_private_files(), args),
+            Self::Drill(args) => session.run_command(drill::run, args),
+            Self::Backup(args) => backup::run(session.with_private_files(), args),
+            Self::Restore(args) => restore::run(session.with_private_files(), args),
+            Self::Recover(args) => recover::run(session.with_private_files(), args),
+            Self::Journal(args) => journal::run(session.with_private_files(), args),
+            Self::Store(args) => store::run(session.with_private_files(), args),
+            Self::Config(args) => config::run(session, args),
+            Self::Admin(args) => admin::run(session, args),
+            Self::Context(args) => context::run(session, args),
+            Self::Api(args) => session.run_command(api::run, args),
+            Self::Spool(args) if args.is_detached() => spool::retry::detach(),
+            Self::Spool(args) => session.run_command(spool::run, args),
+            Self::Completions(args) => completions::run(session, args),
+            Self::Man(args) => man::run(session, args),
+            Self::Help(args) => help::run(session, args),
+        }
+    }
+}
+
+/// Prints help and version to standard output, and usage errors to standard error, as JSON if requested.
+fn print_clap_error(problem: &clap::Error, args: &[OsString]) -> ExitCode {
+    if !problem.use_stderr() {
+        // Long help goes through the pager. A closed pipe is no error.
+        let mut out = Output::new(Global::for_errors(false).output_options());
+        out.allow_pager();
+        let _ = out.text(&problem.render().ansi().to_string());
+        return ExitCode::SUCCESS;
+    }
+    if !global::wants_json(args) {
+        let _ = problem.print();
+        return ExitCode::from(u8::try_from(problem.exit_code()).unwrap_or(Exit::Usage.code()));
+    }
+    let text = problem.render().to_string();
+    let message = text.lines().next().unwrap_or_default().trim_start_matches("error: ");
+    let mut out = Output::new(Global::for_errors(true).output_options());
+    out.error(Exit::Usage.name(), Exit::Usage.code(), message, suggestions::hint(problem).as_deref());
+    ExitCode::from(Exit::Usage.code())
+}

@@ -1,0 +1,103 @@
+//! `pd feed`: manages secret URLs by which calendar programs read shifts.
+
+use http::Method;
+use pd_base::kind::Kind;
+use pd_client::Request;
+use serde_json::{Value, json};
+
+use crate::dry_run::DryRun;
+use crate::error::Exit;
+use crate::incidents::view::{field, summary, text, time_cell};
+use crate::lookup;
+use crate::object::{NamePart, Object, Removal, takes};
+use crate::output::{Column, column, escape, shrinking};
+use crate::session::Session;
+
+/// Manage iCalendar feeds of shifts
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  $ pd feed create --user ann
+  $ pd feed create --schedule primary";
+
+/// Create a feed; its URL is shown once
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    #[command(flatten)]
+    of: FeedOwner,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+/// Owner of the shifts.
+#[derive(Debug, clap::Args)]
+#[group(required = true, multiple = false)]
+struct FeedOwner {
+    /// Shifts of this user in all schedules
+    #[arg(long, value_name = "USER")]
+    user: Option<String>,
+    /// All shifts of this schedule
+    #[arg(long, value_name = "SCHEDULE")]
+    schedule: Option<String>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Create(Create),
+    /// List feeds, without their secrets
+    #[command(after_long_help = "Examples:\n  $ pd feed list")]
+    List,
+    /// Delete a feed
+    #[command(after_long_help = "Examples:\n  $ pd feed delete P1A2B3C")]
+    #[command(mut_arg("name", |id| takes(Kind::Feed)(id).help("Id of the feed")))]
+    Delete(Removal),
+}
+
+const COLUMNS: [Column; 3] = [
+    shrinking("OF", |it, _| summary(&it["of"])),
+    column("CREATED", |it, at| time_cell(&it["created_at"], at)),
+    column("ID", |it, _| field(it, "id")),
+];
+
+const FEEDS: Object = Object::new(Kind::Feed, &COLUMNS);
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Create(args) => create(session, args).await,
+        Command::List => FEEDS.list(session, NamePart::default()).await,
+        Command::Delete(args) => {
+            let what = |it: &Value| format!("delete the feed {}", escape(text(&it["id"])));
+            match FEEDS.remove(session, &args, what).await? {
+                Some(gone) => FEEDS.print(session, &gone, |_| "the feed is deleted".to_owned()),
+                None => Ok(Exit::Ok),
+            }
+        }
+    }
+}
+
+async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    // The parser ensures that one of them is given.
+    let (kind, given) = match (args.of.user, args.of.schedule) {
+        (Some(user), _) => (Kind::User, user),
+        (None, schedule) => (Kind::Schedule, schedule.unwrap_or_default()),
+    };
+    let of = lookup::find(&client, kind, &given).await?;
+    let body = json!({"feed": {"of": lookup::reference(kind, of["id"].clone())}});
+    let what = format!("create a feed of the shifts of {}", escape(text(&of["name"])));
+    if let Some(exit) = args.dry.report(session, "feed", &body["feed"], &what)? {
+        return Ok(exit);
+    }
+    let feed = client.fetch(&Request::command(Method::POST, "/feeds", body), "feed").await?;
+    FEEDS.print(session, &feed, |_| escape(text(&feed["url"])))?;
+    if session.out.is_text() {
+        session.out.note("anyone with this URL can read the shifts; it is not shown again");
+    }
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,157 @@
+//! `pd policy`: escalation policies, level by level.
+
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_import::layers::length;
+use pd_wire::configuration::{Configuration, Level, Policy, Target};
+use serde_json::Value;
+
+use crate::configuration::apply;
+use crate::dry_run::DryRun;
+use crate::error::Exit;
+use crate::incidents::view::{field, items, labelled, names, text};
+use crate::object::{Deletion, Name, NamePart, Object, head, takes};
+use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking, wide};
+use crate::references::BY_SERVICES;
+use crate::session::Session;
+use crate::{lookup, time_args};
+
+/// Manage escalation policies
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  $ pd policy list
+  $ pd policy list data -o wide";
+
+const SHOW_EXAMPLES: &str = "\
+Examples:
+  $ pd policy show default
+  $ pd policy show default -o yaml";
+
+const DELETE_EXAMPLES: &str = "\
+Examples:
+  On a terminal, pd prompts for the name:
+  $ pd policy delete old
+
+  $ pd policy delete old --confirm old";
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  Whoever is on call, then Ann and Bob together:
+  $ pd policy create ops primary ann,bob --wait 10m --repeat 2";
+
+/// Create an escalation policy
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    /// Name
+    name: String,
+    /// The levels in order; each has schedules or users, with commas
+    #[arg(value_name = "SCHEDULE|USER", required = true)]
+    levels: Vec<String>,
+    /// How long each level has to acknowledge
+    #[arg(long, value_name = "DURATION", value_parser = time_args::length, default_value = "15m")]
+    wait: Duration,
+    /// How often all levels are repeated
+    #[arg(long, value_name = "NUMBER", default_value_t = 1)]
+    repeat: u8,
+    /// Team that owns it
+    #[arg(long, value_name = "TEAM")]
+    team: Vec<String>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Create(Create),
+    /// List escalation policies
+    #[command(after_long_help = LIST_EXAMPLES)]
+    List(NamePart),
+    /// Show an escalation policy, level by level
+    #[command(after_long_help = SHOW_EXAMPLES, mut_arg("name", takes(Kind::Policy)))]
+    Show(Name),
+    /// Delete an escalation policy that no service uses
+    #[command(after_long_help = DELETE_EXAMPLES, mut_arg("name", takes(Kind::Policy)))]
+    Delete(Deletion),
+}
+
+const COLUMNS: [Column; 6] = [
+    shrinking("NAME", |it, _| field(it, "name")),
+    column("LEVELS", |it, _| Cell::new(items(&it["escalation_rules"]).count().to_string())),
+    shrinking("SERVICES", |it, _| Cell::new(names(&it["services"]))),
+    column("ID", |it, _| field(it, "id")),
+    wide("TEAMS", |it, _| Cell::new(names(&it["teams"]))),
+    wide("DESCRIPTION", |it, _| field(it, "description")),
+];
+
+const POLICIES: Object =
+    Object { describe, used_by: Some(BY_SERVICES), ..Object::new(Kind::Policy, &COLUMNS) };
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Create(args) => create(session, args).await,
+        Command::List(args) => POLICIES.list(session, args).await,
+        Command::Show(args) => POLICIES.show(session, &args).await,
+        Command::Delete(args) => POLICIES.delete(session, &args).await,
+    }
+}
+
+fn describe(policy: &Value, _: &TimeFormat) -> String {
+    let about = [
+        escape(text(&policy["description"])),
+        labelled("services", &policy["services"]),
+        labelled("teams", &policy["teams"]),
+    ];
+    let mut told = head(policy, about);
+    for (n, rule) in items(&policy["escalation_rules"]).enumerate() {
+        let targets: Vec<String> = items(&rule["targets"]).map(target_name).collect();
+        let minutes = rule["escalation_delay_in_minutes"].as_u64().unwrap_or_default();
+        told += &format!("  level {}  {}, then after {minutes} min the next\n", n + 1, targets.join(", "));
+        if rule["channels"].is_array() {
+            told += &format!("           posts in {}\n", escape(&names(&rule["channels"])));
+        }
+    }
+    match policy["num_loops"].as_u64() {
+        Some(0) | None => told,
+        Some(1) => told + "  repeated once\n",
+        Some(loops) => told + &format!("  repeated {loops} times\n"),
+    }
+}
+
+/// `schedule primary`, `ann`
+fn target_name(target: &Value) -> String {
+    let name = escape(target["summary"].as_str().unwrap_or_else(|| text(&target["id"])));
+    if text(&target["type"]).starts_with("schedule") { format!("schedule {name}") } else { name }
+}
+
+async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    lookup::check_new(&client, Kind::Policy, &args.name).await?;
+    let teams = Some(lookup::file_names(&client, Kind::Team, &args.team).await?).filter(|it| !it.is_empty());
+    let mut policy = Policy { name: args.name, num_loops: args.repeat, teams, ..Policy::default() };
+    for names in &args.levels {
+        let mut level = Level { delay: length(args.wait.as_secs()), ..Level::default() };
+        for name in names.split(',') {
+            let (kind, it) = lookup::find_target(&client, name).await?;
+            level.targets.push(Target {
+                user: it["email"].as_str().map(str::to_owned),
+                schedule: (kind == Kind::Schedule).then(|| text(&it["name"]).to_owned()),
+            });
+        }
+        policy.levels.push(level);
+    }
+    apply::apply_lines(
+        session,
+        &client,
+        Configuration { escalation_policies: Some(vec![policy]), ..Configuration::default() },
+        args.dry.is_set(),
+    )
+    .await
+}

@@ -1,0 +1,253 @@
+//! `pd report`: what people carried, how services were answered, and which alerts are noise.
+
+use std::path::Path;
+use std::time::Duration;
+
+use http::Method;
+use jiff::ToSpan as _;
+use jiff::civil::Date;
+use pd_base::kind::Kind;
+use pd_base::zone::Zone;
+use pd_client::{Client, Request, Timeouts, incidents};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::report::Report;
+use serde_json::{Value, json};
+
+use crate::error::{CliError, Exit};
+use crate::incidents::view::{field, text};
+use crate::input::file_or_stdin;
+use crate::lookup;
+use crate::output::{Cell, Column, column, escape, shrinking};
+use crate::session::{Session, find_incident};
+use crate::time_args::{self, Direction, ZoneArgs};
+
+/// The server reads every incident of that time.
+const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(120), total: Duration::ZERO };
+
+const PEOPLE_EXAMPLES: &str = "\
+Examples:
+  $ pd report people --month last --holidays holidays.ics -o csv
+  $ pd report people --since 2026-01-01 --schedule primary --night 20-8";
+
+/// Report on people, services and noise
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    People(People),
+    /// Show the time to acknowledge and to resolve, per service
+    #[command(after_long_help = "Examples:\n  $ pd report services --month 2026-11")]
+    Services(OfServices),
+    /// Show which alerts page most, and whether they are worth it
+    ///
+    /// AGAIN: fired again within a day after it was resolved. NO STEP: resolved without a note, a link, a status update or
+    /// bringing somebody in.
+    #[command(after_long_help = "Examples:\n  $ pd report noise --since 7d --service shop")]
+    Noise(OfServices),
+    /// Say whether an incident was worth waking you
+    #[command(after_long_help = "Examples:\n  $ pd report rate 12 no")]
+    Rate {
+        /// Incident, by number, id or dedup key
+        #[arg(value_name = "INCIDENT")]
+        incident: String,
+        /// yes or no
+        #[arg(action = clap::ArgAction::Set, value_parser = clap::builder::BoolishValueParser::new(), hide_possible_values = true)]
+        worth_it: bool,
+    },
+}
+
+/// Show hours on call and pages, per person and month
+///
+/// Each hour and page counts once, by that person's clock: as a holiday, else as a weekend, else as a night or a day.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = PEOPLE_EXAMPLES)]
+struct People {
+    #[command(flatten)]
+    of: OfServices,
+    /// Only the hours in these schedules
+    #[arg(long, value_name = "SCHEDULE")]
+    schedule: Vec<String>,
+    /// Hours of the night
+    #[arg(long, value_name = "HOURS", default_value = "22:00-06:00")]
+    night: String,
+    /// Public holidays: iCalendar files, or dates such as 2026-12-25, with commas
+    #[arg(long, value_name = "FILE|DATE", value_delimiter = ',')]
+    holidays: Vec<String>,
+}
+
+#[derive(Debug, clap::Args)]
+struct OfServices {
+    #[command(flatten)]
+    period: Period,
+    /// Only the incidents of these services
+    #[arg(long, value_name = "SERVICE")]
+    service: Vec<String>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Period {
+    /// A month: 2026-11, `this` or `last`
+    #[arg(long, conflicts_with_all = ["since", "until"])]
+    month: Option<String>,
+    /// Start: `monday`, `2026-12-01`, or how long ago [default: 30d; for people this month]
+    #[arg(long, value_name = "TIME")]
+    since: Option<String>,
+    /// End [default: now]
+    #[arg(long, value_name = "TIME")]
+    until: Option<String>,
+    #[command(flatten)]
+    zone: ZoneArgs,
+}
+
+const PEOPLE: [Column; 10] = [
+    column("MONTH", |it, _| field(it, "month")),
+    shrinking("USER", |it, _| field(it, "user")),
+    column("HOURS", |it, _| figure(it, "hours")),
+    column("NIGHT", |it, _| figure(it, "night_hours")),
+    column("WEEKEND", |it, _| figure(it, "weekend_hours")),
+    column("HOLIDAY", |it, _| figure(it, "holiday_hours")),
+    column("PAGES", |it, _| figure(it, "pages")),
+    column("AT NIGHT", |it, _| figure(it, "night_pages")),
+    column("ON WEEKENDS", |it, _| figure(it, "weekend_pages")),
+    column("ON HOLIDAYS", |it, _| figure(it, "holiday_pages")),
+];
+
+const SERVICES: [Column; 8] = [
+    shrinking("SERVICE", |it, _| field(it, "service")),
+    column("INCIDENTS", |it, _| figure(it, "incidents")),
+    column("PAGES", |it, _| figure(it, "pages")),
+    column("ACKED", |it, _| figure(it, "acknowledged")),
+    column("ACK MEDIAN", |it, _| time(it, "median_seconds_to_acknowledge")),
+    column("ACK P90", |it, _| time(it, "p90_seconds_to_acknowledge")),
+    column("RESOLVE MEDIAN", |it, _| time(it, "median_seconds_to_resolve")),
+    column("RESOLVE P90", |it, _| time(it, "p90_seconds_to_resolve")),
+];
+
+const NOISE: [Column; 8] = [
+    shrinking("ALERT", |it, _| field(it, "alert")),
+    shrinking("SERVICE", |it, _| field(it, "service")),
+    column("INCIDENTS", |it, _| figure(it, "incidents")),
+    column("PAGES", |it, _| figure(it, "pages")),
+    column("AGAIN", |it, _| figure(it, "fired_again")),
+    column("NO STEP", |it, _| figure(it, "without_step")),
+    column("WORTH IT", |it, _| figure(it, "worth_it")),
+    column("NOT WORTH IT", |it, _| figure(it, "not_worth_it")),
+];
+
+pub(crate) fn figure(row: &Value, name: &str) -> Cell {
+    Cell::new(row[name].to_string())
+}
+
+/// `1:05:09`, which spreadsheets can count with.
+fn time(row: &Value, name: &str) -> Cell {
+    Cell::new(
+        row[name]
+            .as_u64()
+            .map(|it| format!("{}:{:02}:{:02}", it / 3600, it / 60 % 60, it % 60))
+            .unwrap_or_default(),
+    )
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let (of, request, columns): (_, _, &[Column]) = match args.command {
+        Command::Services(of) => (of, Request::get("/reports/services"), &SERVICES),
+        Command::Noise(of) => (of, Request::get("/reports/noise"), &NOISE),
+        Command::People(People { mut of, schedule, night, holidays }) => {
+            let read =
+                |it: String| if it.parse::<Date>().is_ok() { Ok(it) } else { file_or_stdin(Path::new(&it)) };
+            let holidays: Vec<_> = holidays.into_iter().map(read).collect::<Result<_, _>>()?;
+            let request = Request::command(
+                Method::POST,
+                "/reports/people",
+                json!({"night": time_args::hours(&night)?, "holidays": holidays}),
+            );
+            if of.period.since.is_none() && of.period.until.is_none() {
+                of.period.month.get_or_insert_with(|| "this".to_owned());
+            }
+            (of, with_ids(&client, request, Kind::Schedule, &schedule).await?, &PEOPLE)
+        }
+        Command::Rate { incident, worth_it } => {
+            let (incident, now) = (find_incident(&client, incident).await?, session.now());
+            let path = format!("/incidents/{}/rating", text(&incident["id"]));
+            let rating = incidents::submit(
+                &client,
+                Method::PUT,
+                &path,
+                json!({"rating": {"worth_it": worth_it}}),
+                "rating",
+            )
+            .await?;
+            let said = format!(
+                "#{} was {}worth a page",
+                incident["incident_number"],
+                if worth_it { "" } else { "not " }
+            );
+            session.out.object("rating", &rating, |_| said, now)?;
+            return Ok(Exit::Ok);
+        }
+    };
+    print(
+        session,
+        &client,
+        with_ids(&client, request, Kind::Service, &of.service).await?,
+        &of.period,
+        columns,
+    )
+    .await
+}
+
+pub(crate) async fn with_ids(
+    client: &Client,
+    request: Request,
+    kind: Kind,
+    names: &[String],
+) -> anyhow::Result<Request> {
+    let parameter = format!("{}_ids[]", kind.names().singular);
+    Ok(lookup::ids(client, kind, names)
+        .await?
+        .into_iter()
+        .fold(request, |request, id| request.with(&parameter, id)))
+}
+
+pub(crate) async fn print(
+    session: &mut Session,
+    client: &Client,
+    mut request: Request,
+    period: &Period,
+    columns: &[Column],
+) -> anyhow::Result<Exit> {
+    session.out.check_columns(columns)?;
+    let clock = period.zone.clock(session.now())?;
+    for (name, typed) in [("since", &period.since), ("until", &period.until)] {
+        if let Some(typed) = typed {
+            request = request.with(name, clock.parse(typed, Direction::Back)?.to_iso());
+        }
+    }
+    if let Some(month) = &period.month {
+        let zone = Zone::from(clock.zone.clone());
+        let first = first_day(month, zone.civil(session.now()).date())?;
+        request = request
+            .with("since", zone.instant(first.into()).to_iso())
+            .with("until", zone.instant(first.saturating_add(1.month()).into()).to_iso());
+    }
+    let One::<Report>(report) =
+        client.with_timeouts(TIMEOUTS).send(&request.with("time_zone", clock.zone_name()?)).await?.json()?;
+    session.list("row", &report.rows, columns, "nothing found in that time")?;
+    report.notes.iter().for_each(|note| session.out.note(&escape(note)));
+    Ok(Exit::Ok)
+}
+
+fn first_day(month: &str, today: Date) -> Result<Date, CliError> {
+    match &*month.to_lowercase() {
+        "this" => Ok(today.first_of_month()),
+        "last" => Ok(today.first_of_month().saturating_sub(1.month())),
+        _ => Date::strptime("%Y-%m-%d", format!("{month}-01")).map_err(|_| {
+            CliError::usage(format!("`{}` is no month", escape(month)), "write 2026-11, `this` or `last`")
+        }),
+    }
+}

@@ -1,0 +1,44 @@
+//! `pd backup`: backs up an installation.
+
+use std::path::PathBuf;
+
+use pd_server::offline;
+
+use super::serve::InstallationArgs;
+use crate::error::Exit;
+use crate::session::Session;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd backup /var/backups/pd-2026-01-05
+  $ pd backup --data /var/lib/pd /mnt/pd -o json";
+
+/// Back up an installation
+///
+/// Copies its stores and its key file into a new directory. The server may run meanwhile.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// Directory to create; it must not exist
+    #[arg(value_name = "DIR")]
+    to: PathBuf,
+    #[command(flatten)]
+    place: InstallationArgs,
+}
+
+pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let installation = args.place.installation(session)?;
+    let look = || offline::backup_progress(&installation, &args.to);
+    let bar = session.out.progress();
+    let summary = bar.poll("copying", look, || offline::backup(&installation, &args.to))?;
+    drop(bar);
+    let object = serde_json::to_value(&summary)?;
+    let now = session.now();
+    session.out.object(
+        "backup",
+        &object,
+        |_| crate::incidents::view::backup_summary("wrote", &summary),
+        now,
+    )?;
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,171 @@
+//! `pd config`: checks the server's configuration, and shows this client's settings.
+
+use clap::parser::ValueSource;
+use pd_client::contexts::{Contexts, TokenSource};
+use serde_json::{Value, json};
+
+use super::serve::InstallationArgs;
+use crate::error::Exit;
+use crate::incidents::view::field;
+use crate::output::{Column, Tone, column, shrinking};
+use crate::session::{Session, env};
+
+/// Check or show configuration
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Check a server configuration without starting a server
+    #[command(after_long_help = EXAMPLES)]
+    Check(InstallationArgs),
+    View(View),
+}
+
+/// Show the effective client settings
+///
+/// Context, server and options, without tokens and keys.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd config view\n  $ pd config view --origin --context prod")]
+struct View {
+    /// Also show where each value comes from
+    #[arg(long)]
+    origin: bool,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd config check --config pd.toml";
+
+pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Check(place) => check(session, &place),
+        Command::View(args) => view(session, args.origin),
+    }
+}
+
+fn check(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<Exit> {
+    let config = place.load_config()?;
+    let name = place
+        .config_file()
+        .map_or_else(|| "no file, all defaults".to_owned(), |path| path.display().to_string());
+    let secure = if config.tls.is_some() { "https" } else { "http" };
+    let email = match &config.deliver.email {
+        Some(email) => email.relays.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
+        None => "none".to_owned(),
+    };
+    let object = serde_json::json!({
+        "file": name,
+        "ok": true,
+        "listen": format!("{secure}://{}", config.listen),
+        "data": place.data(session)?.display().to_string(),
+        "incidents": config.store.incidents.to_string(),
+        "email": email,
+    });
+    let field = |key: &str| object[key].as_str().unwrap_or_default().to_owned();
+    let describe = |_: &crate::output::TimeFormat| {
+        format!(
+            "{name}: ok\nlisten\t{}\ndata\t{}\nincidents\t{}\ne-mail\t{email}",
+            field("listen"),
+            field("data"),
+            field("incidents"),
+        )
+    };
+    let now = session.now();
+    session.out.object("configuration", &object, describe, now)?;
+    Ok(Exit::Ok)
+}
+
+const KEY: Column = column("KEY", |it, _| field(it, "id"));
+const VALUE: Column = shrinking("VALUE", |it, _| field(it, "value"));
+const ORIGIN: Column = column("ORIGIN", |it, _| field(it, "origin").tone(Tone::Faint));
+
+fn view(session: &mut Session, origin: bool) -> anyhow::Result<Exit> {
+    let mut rows = connection_settings(session)?;
+    rows.extend(options(session));
+    let rows: Vec<Value> = rows
+        .into_iter()
+        .map(|(key, value, origin)| json!({"id": key, "value": value, "origin": origin}))
+        .collect();
+    let columns: &[Column] = if origin { &[KEY, VALUE, ORIGIN] } else { &[KEY, VALUE] };
+    session.out.list("setting", &rows, columns, session.now())?;
+    Ok(Exit::Ok)
+}
+
+type Setting = (&'static str, String, String);
+
+/// The contexts file, the server and the credentials in use.
+fn connection_settings(session: &mut Session) -> anyhow::Result<Vec<Setting>> {
+    let path = session.contexts_file()?;
+    let from = if env("PD_CONFIG").is_some() { "PD_CONFIG" } else { "default" };
+    let mut rows = vec![("config", path.display().to_string(), from.to_owned())];
+    let contexts: Contexts = session.contexts()?;
+    let (name, urls) = session.explicit_target()?;
+    let from = session.target_origin()?;
+    let name = name.or_else(|| contexts.current().map(str::to_owned)).filter(|_| urls.is_empty());
+    let (context, place) = match &name {
+        Some(name) => {
+            rows.push(("context", name.clone(), from.to_owned()));
+            (Some(contexts.get(name)?), format!("context {name}"))
+        }
+        None => (None, String::new()),
+    };
+    let shown = |urls: &[url::Url]| {
+        urls.iter().map(|url| url.as_str().trim_end_matches('/')).collect::<Vec<_>>().join(", ")
+    };
+    if !urls.is_empty() {
+        rows.push(("url", shown(&urls), from.to_owned()));
+    } else if let Some(context) = context {
+        rows.push(("url", shown(&context.urls), place.clone()));
+    }
+    let token = context.and_then(|context| context.token.as_ref());
+    rows.push(match (&session.global.token_file, env("PD_TOKEN"), token) {
+        (Some(file), ..) => ("token", format!("in {}", file.display()), "--token-file".to_owned()),
+        (None, Some(_), _) => ("token", "set".to_owned(), "PD_TOKEN".to_owned()),
+        (None, None, Some(TokenSource::Inline(_))) => ("token", "set".to_owned(), place.clone()),
+        (None, None, Some(TokenSource::File(file))) => {
+            ("token", format!("in {}", file.display()), place.clone())
+        }
+        (None, None, Some(TokenSource::Command(command))) => {
+            ("token", format!("printed by `{command}`"), place.clone())
+        }
+        (None, None, None) => ("token", "none".to_owned(), "default".to_owned()),
+    });
+    rows.push(if env("PD_ROUTING_KEY").is_some() {
+        ("routing_key", "set".to_owned(), "PD_ROUTING_KEY".to_owned())
+    } else if context.is_some_and(|context| context.routing_key.is_some()) {
+        ("routing_key", "set".to_owned(), place)
+    } else {
+        ("routing_key", "none".to_owned(), "default".to_owned())
+    });
+    Ok(rows)
+}
+
+/// Options that can also be set in the environment.
+fn options(session: &Session) -> Vec<Setting> {
+    let global = &session.global;
+    let named = |value: &dyn std::fmt::Debug| format!("{value:?}").to_lowercase();
+    let settings = [
+        ("output", named(&session.out.format())),
+        ("color", named(&global.color)),
+        ("timeout", format!("{:?}", global.timeout)),
+        (
+            "retry",
+            global.retry.map_or_else(|| "5s for events, 2s for the rest".to_owned(), |it| format!("{it:?}")),
+        ),
+    ];
+    settings
+        .into_iter()
+        .map(|(name, value)| {
+            let origin = match global.sources.get(name) {
+                Some(ValueSource::CommandLine) => format!("--{name}"),
+                Some(ValueSource::EnvVariable) => format!("PD_{}", name.to_uppercase()),
+                _ => "default".to_owned(),
+            };
+            (name, value, origin)
+        })
+        .collect()
+}

@@ -1,0 +1,146 @@
+//! `pd doctor`: diagnoses this machine and the server, and suggests fixes.
+
+mod machine;
+mod server;
+
+use serde_json::{Value, json};
+
+use crate::error::Exit;
+use crate::output::{Tone, escape};
+use crate::session::Session;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd doctor
+
+  As JSON, such as for a bug report; it contains no tokens and no keys:
+  $ pd doctor -o json
+
+  For another server:
+  $ pd doctor --context prod
+
+Exit code: 0 no failures (there may be warnings), 1 failures.";
+
+/// Diagnose client and server problems
+///
+/// Checks this machine, the connection, the server, and whether everyone can be reached.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum State {
+    Ok,
+    Warn,
+    Fail,
+}
+
+impl State {
+    fn word(self) -> &'static str {
+        match self {
+            Self::Ok => "ok",
+            Self::Warn => "warn",
+            Self::Fail => "fail",
+        }
+    }
+
+    fn tone(self) -> Tone {
+        match self {
+            Self::Ok => Tone::Good,
+            Self::Warn => Tone::Warning,
+            Self::Fail => Tone::Bad,
+        }
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct Finding {
+    /// Subject, in a word or two.
+    what: &'static str,
+    state: State,
+    says: String,
+    /// What to do, if anything.
+    todo: Option<String>,
+}
+
+impl Finding {
+    fn ok(what: &'static str, says: impl Into<String>) -> Self {
+        Self { what, state: State::Ok, says: says.into(), todo: None }
+    }
+
+    fn warn(what: &'static str, says: impl Into<String>, todo: impl Into<String>) -> Self {
+        Self { what, state: State::Warn, says: says.into(), todo: Some(todo.into()) }
+    }
+
+    fn fail(what: &'static str, says: impl Into<String>, todo: impl Into<String>) -> Self {
+        Self { what, state: State::Fail, says: says.into(), todo: Some(todo.into()) }
+    }
+}
+
+pub(crate) async fn run(session: &mut Session, _: Args) -> anyhow::Result<Exit> {
+    let mut findings = machine::check_all(session);
+    findings.extend(server::check_all(session).await);
+    let worst = findings.iter().map(|finding| finding.state).max().unwrap_or(State::Ok);
+    let report = json!({
+        "version": env!("CARGO_PKG_VERSION"),
+        "at": session.now().to_iso(),
+        "state": worst.word(),
+        "findings": findings.iter().map(object).collect::<Vec<_>>(),
+    });
+    let now = session.now();
+    session.out.object("report", &report, |_| describe(&findings), now)?;
+    Ok(if worst == State::Fail { Exit::Failed } else { Exit::Ok })
+}
+
+fn object(finding: &Finding) -> Value {
+    json!({
+        "what": finding.what, "state": finding.state.word(), "says": finding.says, "todo": finding.todo,
+    })
+}
+
+/// A line per finding, its fix below it, and a summary at the end.
+fn describe(findings: &[Finding]) -> String {
+    let width = findings.iter().map(|finding| finding.what.len()).max().unwrap_or(0);
+    let mut lines = vec![format!("pd {} on {}", env!("CARGO_PKG_VERSION"), std::env::consts::OS)];
+    for finding in findings {
+        let state = finding.state.tone().paint(&format!("{:<4}", finding.state.word()));
+        lines.push(format!("{state}  {:<width$}  {}", finding.what, escape(&finding.says)));
+        if let Some(todo) = &finding.todo {
+            lines.push(format!(
+                "      {:<width$}  {}",
+                "",
+                Tone::Faint.paint(&format!("-> {}", escape(todo)))
+            ));
+        }
+    }
+    let count = |state: State| findings.iter().filter(|finding| finding.state == state).count();
+    lines.push(format!(
+        "{} ok, {} to check, {} failed",
+        count(State::Ok),
+        count(State::Warn),
+        count(State::Fail)
+    ));
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_reads_line_by_line() {
+        let findings =
+            [Finding::ok("spool", "nothing waits"), Finding::fail("server", "cannot be reached", "start it")];
+        let told = anstream::adapter::strip_str(&describe(&findings)).to_string();
+        let lines: Vec<_> = told.lines().skip(1).collect();
+        assert_eq!(
+            lines,
+            [
+                "ok    spool   nothing waits",
+                "fail  server  cannot be reached",
+                "              -> start it",
+                "1 ok, 0 to check, 1 failed",
+            ]
+        );
+    }
+}

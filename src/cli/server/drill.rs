@@ -1,0 +1,377 @@
+//! `pd drill`: injects failures and reports their effect.
+
+use std::time::Duration;
+
+use clap::builder::PossibleValuesParser;
+use http::Method;
+use pd_client::{Client, Request};
+use pd_domain::channel::Channel;
+use serde_json::{Value, json};
+
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::incidents::view::{field, items, text, time_cell};
+use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
+use crate::session::Session;
+use crate::time_args::length;
+
+/// Polling interval of a running drill.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+const RUN_EXAMPLES: &str = "\
+Examples:
+  $ pd drill run slow-store
+  $ pd drill run datacenter --for 5m
+  $ pd drill run provider --channel email --for 2m
+  $ pd drill run clock --by -30s --for 1m -o json
+
+A drill is announced as an incident of the service `pd drill` before it starts. Canary events open incidents there,
+too; their messages stay inside of pd, so nobody is paged. The failure ends after the given time, by `pd drill stop`,
+with the server, or when real alerts are at risk: work or a canary is overdue, canaries are refused, or the store's
+margin falls. Real events are processed meanwhile, and affected as by a real failure.";
+
+const LIST_EXAMPLES: &str = "Examples:\n  $ pd drill list";
+
+const REPORT_EXAMPLES: &str = "\
+Examples:
+  $ pd drill report
+  $ pd drill report 0198c0ffee0072d3a1b2c3d4e5f60718
+  $ pd drill report -o json";
+
+const STOP_EXAMPLES: &str = "\
+Examples:
+  $ pd drill stop
+  $ pd drill stop 0198c0ffee0072d3a1b2c3d4e5f60718";
+
+/// Inject a failure and report its effect
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    List(List),
+    Run(Run),
+    Report(Report),
+    Stop(Stop),
+}
+
+/// List drills, and why one cannot start on this node now
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = LIST_EXAMPLES)]
+struct List {}
+
+/// Run a drill on the node that answers, and print its report
+///
+/// Exits with 0 if every accepted canary was processed in time and once.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = RUN_EXAMPLES)]
+struct Run {
+    /// Name of the drill; `pd drill list` shows them
+    #[arg(value_name = "NAME", value_parser = ["datacenter", "slow-store", "node", "provider", "duplicate-input", "clock"])]
+    name: String,
+    /// Length of the failure [default: 5m; for `node` without other processes: 30s]
+    #[arg(long = "for", value_name = "DURATION", value_parser = length)]
+    lasts: Option<Duration>,
+    /// For `datacenter`: whose store nodes fail [default: the one that the node prefers]
+    #[arg(long, value_name = "NAME")]
+    datacenter: Option<String>,
+    /// For `provider`: which channel fails [default: the first one]
+    #[arg(long, value_name = "CHANNEL", value_parser = channels())]
+    channel: Option<String>,
+    /// For `slow-store`: added latency; for `clock`: offset, with `-` behind [default: 500ms; 20s]
+    #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = signed)]
+    by: Option<i64>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+fn channels() -> PossibleValuesParser {
+    PossibleValuesParser::new(Channel::all_with_provider().map(Channel::name))
+}
+
+/// Show the reports of this node's drills, or one of them
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = REPORT_EXAMPLES)]
+struct Report {
+    /// Id of the drill [default: all, in short]
+    #[arg(value_name = "DRILL")]
+    id: Option<String>,
+}
+
+/// Stop a running drill
+///
+/// Its report follows.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = STOP_EXAMPLES)]
+struct Stop {
+    /// Id of the drill [default: the running one]
+    #[arg(value_name = "DRILL")]
+    id: Option<String>,
+}
+
+/// A duration in milliseconds, perhaps negative.
+fn signed(typed: &str) -> Result<i64, String> {
+    let (sign, long) = match typed.strip_prefix('-') {
+        Some(long) => (-1, long),
+        None => (1, typed),
+    };
+    i64::try_from(length(long)?.as_millis()).map(|millis| sign * millis).map_err(|_| "too long".to_owned())
+}
+
+const KINDS: [Column; 3] = [
+    column("NAME", |it, _| field(it, "id")),
+    shrinking("WHAT", |it, _| field(it, "does")),
+    shrinking("NOW", |it, _| ready(it)),
+];
+
+fn ready(kind: &Value) -> Cell {
+    match kind["why_not"].as_str() {
+        Some(reason) => Cell::new(reason).tone(Tone::Warning),
+        None => Cell::new("ready").tone(Tone::Good),
+    }
+}
+
+const REPORTS: [Column; 9] = [
+    column("BEGUN", |it, at| time_cell(&it["begun_at"], at)),
+    column("NAME", |it, _| field(it, "kind")),
+    column("VERDICT", |it, _| {
+        let (name, tone) = verdict(it);
+        Cell::new(name).tone(tone)
+    }),
+    column("ACCEPTED", |it, _| sum(it, "accepted")),
+    column("LOST", |it, _| sum(it, "lost")),
+    column("LATE", |it, _| sum(it, "late")),
+    column("REPEATED", |it, _| sum(it, "repeated")),
+    column("ID", |it, _| field(it, "id")),
+    Column { shrinks: true, ..wide("REASON", |it, _| field(it, "reason")) },
+];
+
+/// Phases in which canaries are sent.
+const PHASES: [&str; 3] = ["before", "during", "after"];
+
+/// The result, or the phase of a running drill.
+fn verdict(drill: &Value) -> (&str, Tone) {
+    match drill["verdict"].as_str() {
+        Some("passed") => ("passed", Tone::Good),
+        Some("stopped") => ("stopped", Tone::Warning),
+        Some(other) => (other, Tone::Bad),
+        None => (text(&drill["phase"]), Tone::Warning),
+    }
+}
+
+fn sum(drill: &Value, name: &str) -> Cell {
+    Cell::new(PHASES.iter().filter_map(|phase| drill[phase][name].as_u64()).sum::<u64>().to_string())
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    match args.command {
+        Command::List(List {}) => {
+            let kinds = client.fetch(&Request::get("/drills/kinds"), "drill_kinds").await?;
+            session.list("drill", items(&kinds).cloned().collect::<Vec<_>>().as_slice(), &KINDS, "no drills")
+        }
+        Command::Run(args) => begin(session, &client, &args).await,
+        Command::Report(args) => report(session, &client, args.id.as_deref()).await,
+        Command::Stop(args) => stop(session, &client, args.id).await,
+    }
+}
+
+async fn begin(session: &mut Session, client: &Client, args: &Run) -> anyhow::Result<Exit> {
+    let mut asked = json!({ "kind": args.name, "seconds": failure_duration(client, args).await?.as_secs() });
+    for (name, value) in [("datacenter", &args.datacenter), ("channel", &args.channel)] {
+        if let Some(value) = value {
+            asked[name] = value.as_str().into();
+        }
+    }
+    if let Some(by) = args.by {
+        asked["by_ms"] = by.into();
+    }
+    if args.dry.is_set() {
+        return print_dry_run(session, client, args, &asked).await;
+    }
+    let request = Request::command(Method::POST, "/drills", json!({ "drill": asked }));
+    let mut drill = client.fetch(&request, "drill").await?;
+    session.out.note(&format!(
+        "{} on {}, for {} s; `pd drill stop` ends it",
+        escape(text(&drill["does"])),
+        escape(text(&drill["node"])),
+        drill["seconds"]
+    ));
+    // Reports are per node: ask the one that runs the drill, not another one of the context.
+    let path = format!("/drills/{}", text(&drill["id"]));
+    let bar = session.out.progress();
+    let mut shown = String::new();
+    let mut entered = session.clock().monotonic();
+    while drill["ended_at"].is_null() {
+        let phase = text(&drill["phase"]).to_owned();
+        if shown != phase {
+            session.out.note(&phase_text(&phase, &drill));
+            (shown, entered) = (phase, session.clock().monotonic());
+        }
+        let since = session.clock().monotonic().saturating_sub(entered).as_secs();
+        bar.show(
+            match shown.as_str() {
+                "during" => "during",
+                _ => "canaries",
+            },
+            if shown == "during" { since } else { 0 },
+            drill["seconds"].as_u64().unwrap_or(0),
+        );
+        session.clock().sleep(POLL_INTERVAL).await;
+        drill = client.fetch(&Request::get(&path), "drill").await?;
+    }
+    drop(bar);
+    show(session, &drill)?;
+    Ok(if drill["verdict"] == json!("passed") { Exit::Ok } else { Exit::Failed })
+}
+
+/// Reports what a drill would do, or why it cannot start.
+async fn print_dry_run(
+    session: &mut Session,
+    client: &Client,
+    args: &Run,
+    asked: &Value,
+) -> anyhow::Result<Exit> {
+    let kinds = client.fetch(&Request::get("/drills/kinds"), "drill_kinds").await?;
+    let kind = items(&kinds).find(|kind| text(&kind["id"]) == args.name);
+    if let Some(why) = kind.and_then(|kind| kind["why_not"].as_str()) {
+        anyhow::bail!(CliError::failed(format!("{} cannot begin: {}", args.name, escape(why))));
+    }
+    let does = kind.map(|kind| escape(text(&kind["does"]))).unwrap_or_default();
+    let what = format!("run {} for {} s: {does}", args.name, asked["seconds"]);
+    Ok(args.dry.report(session, "drill", asked, &what)?.unwrap_or(Exit::Ok))
+}
+
+/// The default is shorter for a node without others: its stages may stop only for a short time.
+async fn failure_duration(client: &Client, args: &Run) -> anyhow::Result<Duration> {
+    if let Some(lasts) = args.lasts {
+        return Ok(lasts);
+    }
+    let alone = args.name == "node"
+        && client.fetch(&Request::get("/status"), "status").await?["processes"]
+            .as_array()
+            .is_none_or(|it| it.len() < 2);
+    Ok(Duration::from_secs(if alone { 30 } else { 300 }))
+}
+
+fn phase_text(phase: &str, drill: &Value) -> String {
+    match phase {
+        "before" => format!("announced as incident {}; canaries before", drill["incident_number"]),
+        "during" => "begun; canaries during".to_owned(),
+        "after" => "over; canaries after".to_owned(),
+        other => other.to_owned(),
+    }
+}
+
+async fn report(session: &mut Session, client: &Client, id: Option<&str>) -> anyhow::Result<Exit> {
+    match id {
+        Some(id) => {
+            let drill = client.fetch(&Request::get(format!("/drills/{id}")), "drill").await?;
+            show(session, &drill)?;
+            Ok(Exit::Ok)
+        }
+        None => {
+            let drills = client.fetch(&Request::get("/drills"), "drills").await?;
+            let drills: Vec<_> = items(&drills).cloned().collect();
+            session.list("drill", &drills, &REPORTS, "no drill has run here")
+        }
+    }
+}
+
+async fn stop(session: &mut Session, client: &Client, id: Option<String>) -> anyhow::Result<Exit> {
+    let id = match id {
+        Some(id) => id,
+        None => {
+            let drills = client.fetch(&Request::get("/drills"), "drills").await?;
+            let running = items(&drills).find(|drill| drill["ended_at"].is_null());
+            let running = running.map(|drill| text(&drill["id"]).to_owned());
+            running.ok_or_else(|| {
+                CliError::not_found("no drill is running here", "`pd drill report` shows those that ran")
+            })?
+        }
+    };
+    client.send(&Request::command(Method::PUT, format!("/drills/{id}/stop"), json!({}))).await?;
+    session.out.note("stopped; `pd drill report` shows its result");
+    Ok(Exit::Ok)
+}
+
+fn show(session: &mut Session, drill: &Value) -> anyhow::Result<()> {
+    let now = session.now();
+    session.out.object("drill", drill, |moment| describe(drill, moment), now)?;
+    Ok(())
+}
+
+fn describe(drill: &Value, moment: &TimeFormat) -> String {
+    let value = |name: &str| escape(text(&drill[name]));
+    let (name, tone) = verdict(drill);
+    let mut out = format!("drill {} on {}: {}\n", value("kind"), value("node"), tone.paint(&escape(name)));
+    if let Some(reason) = drill["reason"].as_str() {
+        out += &format!("  {}\n", tone.paint(&escape(reason)));
+    }
+    out += &format!(
+        "  {}, for {} s; begun {}",
+        value("does"),
+        drill["seconds"],
+        moment.show(text(&drill["begun_at"]))
+    );
+    if let Some(number) = drill["incident_number"].as_u64() {
+        out += &format!("; incident {number}");
+    }
+    out += &format!(
+        "\n{:<8}{:>6}{:>10}{:>9}{:>6}{:>6}{:>10}   {:<26}{}\n",
+        "", "sent", "accepted", "refused", "lost", "late", "repeated", "accepted after s", "reached after s"
+    );
+    for phase in PHASES {
+        let it = &drill[phase];
+        let count = |name: &str| it[name].as_u64().unwrap_or(0);
+        out += &format!(
+            "{phase:<8}{:>6}{:>10}{:>9}{:>6}{:>6}{:>10}   {:<26}{}\n",
+            count("sent"),
+            count("accepted"),
+            count("refused"),
+            count("lost"),
+            count("late"),
+            count("repeated"),
+            percentiles(&it["accept_seconds"]),
+            percentiles(&it["page_seconds"]),
+        );
+    }
+    out
+}
+
+/// Median, 99th percentile and maximum.
+fn percentiles(times: &Value) -> String {
+    let time = |name: &str| times[name].as_f64().map(|seconds| format!("{seconds:.2}"));
+    match (time("median"), time("p99"), time("max")) {
+        (Some(median), Some(p99), Some(max)) => format!("{median}, p99 {p99}, max {max}"),
+        _ => "-".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    #[test]
+    fn a_clock_may_be_ahead_or_behind() {
+        for (typed, millis) in [("20s", 20_000), ("-500ms", -500), ("1m", 60_000)] {
+            assert_eq!(signed(typed).unwrap(), millis);
+        }
+        assert!(signed("--5s").is_err());
+        assert!(signed("-").is_err());
+    }
+
+    #[test]
+    fn spreads_are_short_and_nothing_is_a_dash() {
+        assert_eq!(
+            percentiles(&json!({"median": 0.0123, "p99": 1.5, "max": 60.0})),
+            "0.01, p99 1.50, max 60.00"
+        );
+        assert_eq!(percentiles(&Value::Null), "-");
+    }
+}

@@ -1,0 +1,52 @@
+//! `pd journal`: prints the entries of a journal.
+
+use std::io;
+
+use pd_server::offline::{self, JournalQuery};
+
+use super::serve::InstallationArgs;
+use crate::error::Exit;
+use crate::output::pretty;
+use crate::session::Session;
+
+const EXAMPLES: &str = "\
+Examples:
+  List the journals:
+  $ pd journal
+
+  Print facts as JSON, one per line:
+  $ pd journal incidents --from 100 --limit 20 -o jsonl";
+
+/// Print journal entries
+///
+/// Without the name of a journal, lists the journals.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// Journal: incidents, notify, door/index, …
+    #[arg(value_name = "LOG")]
+    log: Option<String>,
+    /// Start at this position [default: the oldest entry]
+    #[arg(long, value_name = "POSITION")]
+    from: Option<u64>,
+    /// Maximum number of entries
+    #[arg(long, value_name = "COUNT", default_value_t = 100)]
+    limit: u64,
+    #[command(flatten)]
+    place: InstallationArgs,
+}
+
+/// Streams the entries, as JSON in every output format: a table would hide their content.
+pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let installation = args.place.installation(session)?;
+    let query = JournalQuery { journal: args.log, from: args.from, limit: args.limit };
+    let now = session.now();
+    let out = &mut session.out;
+    offline::journal(&installation, &query, &mut |entry| -> io::Result<()> {
+        // An invalid filter or column ends the stream like an I/O error.
+        out.object("entry", &entry, |_| pretty(&entry), now).map_err(|error| {
+            error.downcast::<io::Error>().unwrap_or_else(|error| io::Error::other(error.to_string()))
+        })
+    })?;
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,105 @@
+//! `pd serve`: runs a server.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use pd_base::config::data_dir;
+use pd_server::ServeOptions;
+use pd_server::config::Config;
+use pd_server::offline::{self, Installation};
+
+use crate::error::Exit;
+use crate::session::Session;
+
+/// The configuration file that is used by default, if it exists.
+const SYSTEM_CONFIG: &str = "/etc/pd/pd.toml";
+
+const EXAMPLES: &str = "\
+Examples:
+  Try it, with all data in your home directory:
+  $ pd serve
+
+  On a server:
+  $ pd serve --config /etc/pd/pd.toml --data /var/lib/pd";
+
+/// Run the server
+///
+/// At its first start on an empty data directory it creates a user, a service, an escalation policy, and a context for
+/// this command line. SIGTERM lets it finish its current work; a second one ends it at once.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    place: InstallationArgs,
+    /// Address to listen on, instead of the configured one
+    #[arg(long, value_name = "ADDRESS")]
+    listen: Option<SocketAddr>,
+    /// Shift this process's clock, to test the effect of a wrong one
+    #[arg(
+        long,
+        value_name = "MILLISECONDS",
+        hide = true,
+        default_value_t = 0,
+        allow_negative_numbers = true
+    )]
+    clock_offset: i64,
+    /// Disable overload protection, to measure its effect
+    #[arg(long, hide = true)]
+    without_controls: bool,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct InstallationArgs {
+    /// Server configuration file [default: /etc/pd/pd.toml, if it exists]
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Data directory [default: ~/.local/share/pd]
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+}
+
+impl InstallationArgs {
+    /// `--config`, or else the default file if it exists.
+    pub(crate) fn config_file(&self) -> Option<PathBuf> {
+        let system = || Some(PathBuf::from(SYSTEM_CONFIG)).filter(|path| path.exists());
+        self.config.clone().or_else(system)
+    }
+
+    pub(crate) fn load_config(&self) -> anyhow::Result<Config> {
+        Ok(self.config_file().as_deref().map(Config::load).transpose()?.unwrap_or_default())
+    }
+
+    /// The data directory; `--data` works without a home directory.
+    pub(crate) fn data(&self, session: &Session) -> anyhow::Result<PathBuf> {
+        match self.data.as_deref() {
+            Some(asked) => Ok(Path::to_path_buf(asked)),
+            None => Ok(data_dir(None, &session.directories()?)),
+        }
+    }
+
+    pub(crate) fn installation(&self, session: &Session) -> anyhow::Result<Installation> {
+        Ok(Installation { config: self.load_config()?, data: self.data(session)? })
+    }
+}
+
+pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let mut config = args.place.load_config()?;
+    if let Some(listen) = args.listen {
+        config.listen = listen;
+    }
+    let data = args.place.data(session)?;
+    let installation = Installation { config: config.clone(), data: data.clone() };
+    let backup =
+        move |to: &Path| offline::backup(&installation, to).map(|_| ()).map_err(|error| error.to_string());
+    pd_server::run(ServeOptions {
+        config,
+        config_file: args.place.config_file(),
+        data,
+        contexts: session.contexts_file().ok(),
+        clock_offset: args.clock_offset,
+        controls: !args.without_controls,
+        backup: Arc::new(backup),
+    })?;
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,60 @@
+//! `pd store init`: creates keyspaces.
+
+use pd_base::config::StoreUrl;
+use pd_server::offline::{self, InitResult};
+use pd_store::cassandra::Replication;
+
+use crate::error::Exit;
+use crate::server::serve::InstallationArgs;
+use crate::session::Session;
+
+const EXAMPLES: &str = "\
+Examples:
+  All configured stores:
+  $ pd store init --config /etc/pd/pd.toml
+
+  One keyspace, with the replicas that you want:
+  $ pd store init cassandra://10.0.0.1,10.0.1.1/pd --replication dc1=2,dc2=2,dc3=1";
+
+/// Create the keyspace and the tables of a cluster
+///
+/// Without --replication, five replicas (or one for each node, if there are fewer) are spread over the cluster's
+/// datacenters. Existing tables stay; a keyspace that differs is not changed.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(super) struct Args {
+    /// Store to set up [default: all configured stores]
+    #[arg(value_name = "URL")]
+    store: Option<StoreUrl>,
+    /// Number of replicas in each datacenter
+    #[arg(long, value_name = "DC=N,...")]
+    replication: Option<Replication>,
+    #[command(flatten)]
+    place: InstallationArgs,
+}
+
+pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let stores = super::stores(&args.place, args.store)?;
+    let done = offline::init(&stores, args.replication.as_ref()).await?;
+    if session.out.is_text() {
+        let lines: Vec<String> = done.iter().map(line).collect();
+        session.out.text(&lines.join("\n"))?;
+        return Ok(Exit::Ok);
+    }
+    let items = done.iter().map(serde_json::to_value).collect::<Result<Vec<_>, _>>()?;
+    let now = session.now();
+    session.out.list("store", &items, &[], now)?;
+    Ok(Exit::Ok)
+}
+
+fn line(done: &InitResult) -> String {
+    let store = &done.store;
+    match &done.replication {
+        None => format!("{store}: a file, which `pd serve` creates"),
+        Some(replication) if done.keyspace => {
+            format!("{store}: created the keyspace ({replication}) and {} tables", done.tables.len())
+        }
+        Some(_) if done.tables.is_empty() => format!("{store}: already complete"),
+        Some(_) => format!("{store}: created the missing tables {}", done.tables.join(", ")),
+    }
+}

@@ -1,0 +1,55 @@
+//! `pd store upgrade`: switches stored data to the newest format.
+
+use http::Method;
+use pd_client::{Request, incidents};
+use serde_json::{Value, json};
+
+use crate::dry_run::DryRun;
+use crate::error::Exit;
+use crate::session::Session;
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd store upgrade --dry-run
+  $ pd store upgrade";
+
+/// Switch stored data to the newest format
+///
+/// Run this once after an update, when every node has the new release: older releases cannot read what is stored
+/// afterwards, and only a backup leads back. A single server does it by itself, after a backup into its data directory.
+/// Until then everything continues, but what needs the new format is refused.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(super) struct Args {
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let status = client.fetch(&Request::get("/status"), "status").await?;
+    let number = |name: &str| status[name].as_u64().unwrap_or(1).max(1);
+    let (format, newest) = (number("format"), number("newest_format"));
+    let now = session.now();
+    if format >= newest {
+        let version = json!({ "version": format });
+        session.out.object(
+            "format",
+            &version,
+            |_| format!("stored data use format {format} already"),
+            now,
+        )?;
+        return Ok(Exit::Ok);
+    }
+    let wanted = json!({ "version": newest });
+    let what = format!("switch stored data from format {format} to {newest}");
+    if let Some(exit) = args.dry.report(session, "format", &wanted, &what)? {
+        return Ok(exit);
+    }
+    let body = json!({ "format": wanted });
+    let switched = incidents::submit(&client, Method::PUT, "/format", body, "format").await?;
+    let said =
+        |_: &_| format!("stored data use format {} from now on", Value::to_string(&switched["version"]));
+    session.out.object("format", &switched, said, now)?;
+    Ok(Exit::Ok)
+}

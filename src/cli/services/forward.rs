@@ -1,0 +1,120 @@
+//! `pd forward`: passes the alerts of a service on to another system.
+
+use std::path::PathBuf;
+
+use http::Method;
+use pd_base::kind::Kind;
+use pd_client::incidents;
+use serde_json::{Value, json};
+
+use crate::configuration::apply;
+use crate::dry_run::DryRun;
+use crate::error::Exit;
+use crate::incidents::view::{field, summary, text};
+use crate::input::file_or_stdin;
+use crate::lookup;
+use crate::object::{NamePart, Object, Removal, takes};
+use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
+use crate::session::Session;
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  $ pd forward create shop pagerduty --key-file routing-key.txt
+  $ pd forward create shop opsgenie https://api.eu.opsgenie.com --key-file key.txt
+  $ pd forward create shop alertmanager http://alertmanager:9093";
+
+/// Forward alerts to another system
+///
+/// While you move, both systems get each alert, and what is acknowledged or resolved here is so there.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Create(Create),
+    /// List forwards, with their backlogs and problems
+    #[command(after_long_help = "Examples:\n  $ pd forward list")]
+    List(NamePart),
+    /// Delete a forward, and the events that wait for it
+    #[command(
+        after_long_help = "Examples:\n  $ pd forward delete shop-pagerduty",
+        mut_arg("name", takes(Kind::Forward))
+    )]
+    Delete(Removal),
+}
+
+/// Forward the alerts of a service from now on
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    /// Service, by name or id
+    #[arg(value_name = "SERVICE")]
+    service: String,
+    /// Receiver; `url` gets PagerDuty's Events v2
+    #[arg(value_parser = ["pagerduty", "opsgenie", "alertmanager", "url"], ignore_case = true)]
+    to: String,
+    /// Its URL [default for PagerDuty and Opsgenie: their region US]
+    #[arg(value_name = "URL", required_if_eq_any = [("to", "alertmanager"), ("to", "url")])]
+    address: Option<String>,
+    /// File with the key of an integration there, or a bearer token; `-` reads standard input
+    #[arg(long, value_name = "FILE", required_if_eq_any = [("to", "pagerduty"), ("to", "opsgenie")])]
+    key_file: Option<PathBuf>,
+    /// Name [default: SERVICE-TO]
+    #[arg(long)]
+    name: Option<String>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+const COLUMNS: [Column; 9] = [
+    shrinking("NAME", |it, _| field(it, "name")),
+    shrinking("SERVICE", |it, _| summary(&it["service"])),
+    column("TO", |it, _| field(it, "to")),
+    column("SENT", |it, _| Cell::new(it["sent"].to_string())),
+    column("WAITING", |it, _| Cell::new(it["waiting"].to_string())),
+    column("SKIPPED", |it, _| Cell::new(it["skipped"].to_string())),
+    shrinking("PROBLEM", |it, _| field(it, "problem").tone(Tone::Bad)),
+    wide("URL", |it, _| field(it, "url")),
+    wide("ID", |it, _| field(it, "id")),
+];
+
+const FORWARDS: Object = Object::new(Kind::Forward, &COLUMNS);
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Create(args) => create(session, args).await,
+        Command::List(args) => FORWARDS.list(session, args).await,
+        Command::Delete(args) => {
+            let what = |it: &Value| {
+                format!("the forward {}; events that wait: {}", escape(text(&it["name"])), it["waiting"])
+            };
+            let Some(gone) = FORWARDS.remove(session, &args, |it| format!("delete {}", what(it))).await?
+            else {
+                return Ok(Exit::Ok);
+            };
+            FORWARDS.print(session, &gone, |_| format!("deleted {}", what(&gone)))
+        }
+    }
+}
+
+async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let (client, key) = (session.client().await?, args.key_file.as_deref().map(file_or_stdin).transpose()?);
+    let service = lookup::find(&client, Kind::Service, &args.service).await?;
+    let name = args.name.unwrap_or_else(|| format!("{}-{}", text(&service["name"]), args.to.to_lowercase()));
+    let mut new = json!({"name": name, "service": service["name"], "to": args.to, "url": args.address});
+    if let Some(exit) =
+        args.dry.report(session, "forward", &new, &format!("create the forward {}", escape(&name)))?
+    {
+        apply::print_lines(session, &serde_json::from_value(json!({"forwards": [new]}))?)?;
+        return Ok(exit);
+    }
+    new["key"] = key.into();
+    let made =
+        incidents::submit(&client, Method::POST, "/forwards", json!({"forward": new}), "forward").await?;
+    FORWARDS.print(session, &made, |_| {
+        format!("created {}; `pd forward list` shows what it sends", escape(&name))
+    })
+}

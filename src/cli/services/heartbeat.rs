@@ -1,0 +1,184 @@
+//! `pd heartbeat`: manages heartbeats, which expect regular pings.
+
+use std::time::Duration;
+
+use http::Method;
+use pd_base::kind::Kind;
+use pd_client::{Request, incidents};
+use serde_json::{Map, Value, json};
+
+use crate::dry_run::DryRun;
+use crate::error::Exit;
+use crate::incidents::view::{field, summary, text, time_cell};
+use crate::lookup;
+use crate::object::{Object, Removal, takes};
+use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
+use crate::session::Session;
+use crate::time_args::{ZoneArgs, length};
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  $ pd heartbeat create 'nightly backup' --service database --period 1d --grace 2h --max-runtime 1h
+  $ pd heartbeat create collector --service monitoring --period 1m -q
+  $ pd heartbeat create export --service shop --cron '0 6-23 * * *' --zone Europe/Berlin
+
+In a crontab; the command's streams and exit code stay as they are:
+  0 3 * * *  pd exec --heartbeat KEY -- /usr/local/bin/backup
+Or without `pd`:  curl -fsS -m 10 --retry 5 https://pd.example.com/heartbeat/KEY
+  /start when it begins, /fail when it fails, /STATUS with its exit status; a body is kept as detail.";
+
+const DELETE_EXAMPLES: &str = "\
+Examples:
+  $ pd heartbeat delete 'nightly backup'
+  $ pd heartbeat delete P1A2B3C";
+
+/// Manage heartbeats
+///
+/// A heartbeat opens an incident when an expected ping is missing.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+/// Create a heartbeat
+///
+/// It starts with its first ping. When a ping is missing, an incident opens on the service; the next ping resolves it.
+/// After an outage of the server itself, each heartbeat gets its period and grace once more.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    /// Name of the heartbeat
+    #[arg(value_name = "NAME")]
+    name: String,
+    /// Service of its incidents, by name or id
+    #[arg(long, value_name = "SERVICE")]
+    service: String,
+    /// Time between two pings
+    #[arg(long, value_name = "DURATION", value_parser = length, required_unless_present = "cron", conflicts_with_all = ["cron", "zone"])]
+    period: Option<Duration>,
+    /// When its job runs, as in a crontab, instead of a period
+    #[arg(long, value_name = "EXPRESSION")]
+    cron: Option<String>,
+    #[command(flatten)]
+    zone: ZoneArgs,
+    /// How late a ping may be [default: a tenth of the period, at least a minute; with --cron 5 minutes]
+    #[arg(long, value_name = "DURATION", value_parser = length)]
+    grace: Option<Duration>,
+    /// Maximum time between `start` and the end [default: unlimited]
+    #[arg(long, value_name = "DURATION", value_parser = length)]
+    max_runtime: Option<Duration>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+/// List heartbeats by name
+#[derive(Debug, clap::Args)]
+#[command(
+    after_long_help = "Examples:\n  $ pd heartbeat list\n  $ pd heartbeat list --service database -o wide"
+)]
+struct List {
+    /// Only of this service, by name or id
+    #[arg(long, value_name = "SERVICE")]
+    service: Option<String>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Create(Create),
+    List(List),
+    /// Delete a heartbeat and resolve its incident
+    #[command(after_long_help = DELETE_EXAMPLES, mut_arg("name", takes(Kind::Heartbeat)))]
+    Delete(Removal),
+}
+
+const COLUMNS: [Column; 8] = [
+    shrinking("NAME", |it, _| field(it, "name")),
+    column("STATUS", |it, _| status(it)),
+    column("LAST PING", |it, at| time_cell(&it["last_ping"]["at"], at)),
+    column("DUE", |it, at| time_cell(&it["due_at"], at)),
+    column("SERVICE", |it, _| summary(&it["service"])),
+    wide("PERIOD", |it, _| it["cron"].as_str().map_or_else(|| Cell::new(seconds(&it["period"])), Cell::new)),
+    wide("ID", |it, _| field(it, "id")),
+    Column { shrinks: true, ..wide("URL", |it, _| field(it, "url")) },
+];
+
+const HEARTBEATS: Object = Object::new(Kind::Heartbeat, &COLUMNS);
+
+fn seconds(value: &Value) -> String {
+    value.as_u64().map(|seconds| format!("{seconds}s")).unwrap_or_default()
+}
+
+fn status(heartbeat: &Value) -> Cell {
+    let status = text(&heartbeat["status"]);
+    let tone = match status {
+        "up" => Tone::Good,
+        "running" => Tone::Warning,
+        "missed" | "failed" => Tone::Bad,
+        "paused" => Tone::Faint,
+        _ => Tone::Plain,
+    };
+    Cell::new(status).tone(tone)
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Create(args) => create(session, args).await,
+        Command::List(args) => list(session, args).await,
+        Command::Delete(args) => delete(session, &args).await,
+    }
+}
+
+async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let service = lookup::id(&client, Kind::Service, &args.service).await?;
+    let mut heartbeat = Map::new();
+    let what = format!("create the heartbeat {}", escape(&args.name));
+    heartbeat.insert("name".to_owned(), args.name.into());
+    heartbeat.insert("service".to_owned(), lookup::reference(Kind::Service, service));
+    if let Some(cron) = args.cron {
+        heartbeat.insert("cron".to_owned(), cron.into());
+        heartbeat.insert("time_zone".to_owned(), args.zone.clock(session.now())?.zone_name()?.into());
+    }
+    for (name, time) in [("period", args.period), ("grace", args.grace), ("max_runtime", args.max_runtime)] {
+        if let Some(time) = time {
+            heartbeat.insert(name.to_owned(), time.as_secs().into());
+        }
+    }
+    let body = json!({ "heartbeat": heartbeat });
+    if let Some(exit) = args.dry.report(session, "heartbeat", &body["heartbeat"], &what)? {
+        return Ok(exit);
+    }
+    let made = incidents::submit(&client, Method::POST, "/heartbeats", body, "heartbeat").await?;
+    HEARTBEATS.print(session, &made, |_| escape(text(&made["url"])))?;
+    if session.out.is_text() && !session.out.is_quiet() {
+        session.out.note(&format!(
+            "it starts with its first ping: `pd exec --heartbeat {} -- COMMAND`",
+            escape(text(&made["key"]))
+        ));
+    }
+    Ok(Exit::Ok)
+}
+
+async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let mut request = Request::get("/heartbeats");
+    if let Some(service) = &args.service {
+        request = request.with("service_ids[]", lookup::id(&client, Kind::Service, service).await?);
+    }
+    HEARTBEATS.print_list(session, &client, &request).await
+}
+
+async fn delete(session: &mut Session, args: &Removal) -> anyhow::Result<Exit> {
+    // Its open incident is resolved, too.
+    let is_ill = |it: &Value| matches!(text(&it["status"]), "missed" | "failed");
+    let what = |it: &Value| {
+        let resolved = if is_ill(it) { ", and resolve its incident" } else { "" };
+        format!("delete the heartbeat {}{resolved}", escape(text(&it["name"])))
+    };
+    if let Some(gone) = HEARTBEATS.remove(session, args, what).await? {
+        let resolved = if is_ill(&gone) { "; its incident is resolved" } else { "" };
+        session.out.note(&format!("deleted {}{resolved}", escape(text(&gone["name"]))));
+    }
+    Ok(Exit::Ok)
+}

@@ -1,0 +1,111 @@
+//! `pd integration test`: what would come of a body or a mail. It translates as the server does, and stores nothing.
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use http::Method;
+use pd_base::details::Details;
+use pd_base::integration::IntegrationKind;
+use pd_client::Request;
+use pd_senders::Translator;
+use pd_wire::rest::integration::Integration;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use super::{KindParser, Named, find, kind_of, read_settings};
+use crate::error::{CliError, Exit};
+use crate::incidents::view::{items, text};
+use crate::output::escape;
+use crate::session::Session;
+
+/// As much as the server takes of a mail by default.
+const FILE_BYTES_MAX: u64 = 64 << 20;
+const EXAMPLES: &str = "\
+Examples:
+  $ pd integration test body.json
+  $ pd integration test body.json --settings azure-monitor.toml
+  $ pd integration test alarm.eml --service shop --integration email";
+
+/// Show what would come of a body or a mail
+///
+/// Nothing is stored, and signatures are not checked. Without --service, no server is needed.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(super) struct Args {
+    /// File with the body or the mail; `-` reads standard input
+    file: PathBuf,
+    /// What has sent it, if that cannot be told from the file
+    #[arg(long, value_parser = KindParser)]
+    kind: Option<IntegrationKind>,
+    /// TOML file with templates, or with rules for mail
+    #[arg(long, value_name = "FILE")]
+    settings: Option<PathBuf>,
+    /// Also show what this service would do
+    #[arg(long, value_name = "SERVICE", requires = "integration")]
+    service: Option<String>,
+    /// Integration of that service, by name or id
+    #[arg(long, requires = "service", conflicts_with = "kind")]
+    integration: Option<String>,
+}
+
+pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let body = read(&args.file).with_context(|| format!("cannot read {}", args.file.display()))?;
+    let mut settings = args.settings.as_deref().map(read_settings).transpose()?.unwrap_or_default();
+    let is_mail = args.file.extension().is_some_and(|it| it.eq_ignore_ascii_case("eml"))
+        || (!settings.is_empty() && settings.templates.is_none());
+    let mut kind =
+        args.kind.unwrap_or(if is_mail { IntegrationKind::Email } else { IntegrationKind::Webhook });
+    let mut server = None;
+    if let Some((service, integration)) = args.service.zip(args.integration) {
+        let client = session.client().await?;
+        let found = find(&client, &Named { service, integration }).await?;
+        let stored = Integration::deserialize(&found)?;
+        (kind, settings) = (kind_of(&found), settings.or(stored.settings));
+        server = Some((client, stored.integration_key));
+    }
+    let translator =
+        Translator::new(&settings).map_err(|error| CliError::usage(error, "correct the settings"))?;
+    let mut result = translator.preview(kind, &body);
+    if let Some((client, key)) = server {
+        for event in result["events"].as_array_mut().into_iter().flatten() {
+            let mut keyed = event.clone();
+            keyed["routing_key"] = key.as_str().into();
+            let request = Request::command(Method::POST, "/event_rules/test", json!({"event": keyed}));
+            event["outcome"] =
+                client.fetch(&Request { repeatable: true, ..request }, "route").await?["summary"].take();
+        }
+    }
+    let now = session.now();
+    session.out.object("translation", &result, |_| describe(&result), now)?;
+    Ok(Exit::Ok)
+}
+
+fn read(path: &Path) -> std::io::Result<Vec<u8>> {
+    let input: Box<dyn Read> = if path.as_os_str() == "-" {
+        Box::new(std::io::stdin())
+    } else {
+        Box::new(std::fs::File::open(path)?)
+    };
+    let mut bytes = Vec::new();
+    input.take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+fn describe(result: &Value) -> String {
+    let mut lines = Vec::new();
+    for event in items(&result["events"]) {
+        let payload = &event["payload"];
+        lines.push(format!("{}: {}", text(&event["event_action"]), text(&payload["summary"])));
+        let fields = ["severity", "source", "component", "group", "class"].map(|name| (name, &payload[name]));
+        let fields =
+            [("outcome", &event["outcome"]), ("dedup key", &event["dedup_key"])].into_iter().chain(fields);
+        lines.extend(fields.filter_map(|(name, value)| Some(format!("  {name:<10} {}", value.as_str()?))));
+        let details = Details::from_event(event).lines;
+        lines.extend(details.first().map(|_| "  details".to_owned()));
+        lines.extend(details.iter().map(|line| format!("    {line}").trim_end().to_owned()));
+    }
+    lines.extend(result["change"]["summary"].as_str().map(|it| format!("change: {it}")));
+    lines.extend(result["ignored"].as_str().map(|why| format!("ignored: {why}")));
+    lines.iter().map(|line| escape(line)).collect::<Vec<_>>().join("\n")
+}

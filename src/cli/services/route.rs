@@ -1,0 +1,101 @@
+//! `pd route`: tests how events are routed.
+
+use std::path::PathBuf;
+
+use http::Method;
+use pd_base::kind::Kind;
+use pd_client::{Request, times};
+use serde_json::{Value, json};
+
+use super::sample_event::{self, TestEventArgs};
+use crate::error::{CliError, Exit};
+use crate::incidents::view::text;
+use crate::output::escape;
+use crate::session::Session;
+use crate::{lookup, time_args};
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd route test 'disk full' --source db-1 -s warning -d env=test
+  $ pd route test --event event.json
+  $ ./make-event | pd route test --event - -o json
+
+  In a test suite: exit with 1 unless the event reaches this service:
+  $ pd route test 'disk full' --source db-1 --expect database";
+
+/// Test how an event is routed
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Test(Box<Test>),
+}
+
+/// Show what each event rule would do with an event
+///
+/// Nothing is stored and nobody is paged.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+struct Test {
+    /// Summary, in one line
+    #[arg(value_name = "SUMMARY", required_unless_present = "event")]
+    summary: Option<String>,
+    /// File with an event for /v2/enqueue; `-` reads standard input
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["summary", "severity", "source", "component", "group", "class", "details"])]
+    event: Option<PathBuf>,
+    #[command(flatten)]
+    fields: TestEventArgs,
+    /// Fail unless the event reaches this service, by name or id
+    #[arg(long, value_name = "SERVICE")]
+    expect: Option<String>,
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let Command::Test(test) = args.command;
+    let client = session.client().await?;
+    let event = match &test.event {
+        Some(file) => test.fields.set_keys(sample_event::read_event(file)?, &client).await?,
+        None => test.fields.build(test.summary.as_deref().unwrap_or_default(), &client).await?,
+    };
+    let request = Request::command(Method::POST, "/event_rules/test", json!({ "event": event }));
+    let route = client.fetch(&Request { repeatable: true, ..request }, "route").await?;
+    let now = session.now();
+    session.out.object("route", &route, |_| describe(&route), now)?;
+    let Some(expected) = test.expect else { return Ok(Exit::Ok) };
+    let (id, name) = (text(&route["service"]["id"]), text(&route["service"]["summary"]));
+    if lookup::id(&client, Kind::Service, &expected).await.is_ok_and(|expected| expected == id) {
+        return Ok(Exit::Ok);
+    }
+    Err(CliError::failed(format!(
+        "the event reaches the service {}, not {}",
+        escape(name),
+        escape(&expected)
+    ))
+    .into())
+}
+
+/// The result first, then the rules that led to it.
+fn describe(route: &Value) -> String {
+    let mut lines = vec![escape(&times::format_times(text(&route["summary"]), time_args::sentence_time))];
+    lines.push(format!("dedup key: {}", escape(text(&route["dedup_key"]))));
+    let steps = route["steps"].as_array().map(Vec::as_slice).unwrap_or_default();
+    lines.push(if steps.is_empty() { "no event rules".to_owned() } else { "event rules:".to_owned() });
+    for step in steps {
+        let (scope, rule) = (text(&step["scope"]), escape(text(&step["rule"])));
+        lines.push(format!("  {scope} `{rule}`: {}", escape(text(&step["detail"]))));
+    }
+    let timeline = route["timeline"].as_array().map(Vec::as_slice).unwrap_or_default();
+    if !timeline.is_empty() {
+        lines.push("timeline:".to_owned());
+    }
+    lines.extend(
+        timeline.iter().map(|line| {
+            format!("  {}", escape(&times::format_timeline(text(line), time_args::sentence_time)))
+        }),
+    );
+    lines.join("\n")
+}

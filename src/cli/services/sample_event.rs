@@ -1,0 +1,65 @@
+//! Events for tests and simulations: read from a file, or built from options.
+
+use std::path::Path;
+
+use pd_client::{Client, events};
+use serde_json::{Value, json};
+
+use super::event_args::EventArgs;
+use crate::error::CliError;
+use crate::incidents::trigger;
+use crate::input::file_or_stdin;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct TestEventArgs {
+    #[command(flatten)]
+    problem: EventArgs,
+    /// Deduplication key
+    #[arg(short = 'k', long, value_name = "KEY", value_parser = trigger::dedup_key)]
+    dedup_key: Option<String>,
+    /// Routing key, instead of the context's
+    #[arg(long, value_name = "KEY")]
+    routing_key: Option<String>,
+    /// Service by name or id, instead of a routing key
+    #[arg(long, value_name = "SERVICE", conflicts_with = "routing_key")]
+    service: Option<String>,
+}
+
+impl TestEventArgs {
+    pub(crate) async fn build(&self, summary: &str, client: &Client) -> anyhow::Result<Value> {
+        let details = self.problem.details();
+        let details =
+            if details.is_empty() { None } else { Some(serde_json::value::to_raw_value(&details)?) };
+        let payload = self.problem.payload(summary, None, details.as_deref());
+        let event = json!({ "event_action": "trigger", "payload": payload, "client": "pd" });
+        self.set_keys(event, client).await
+    }
+
+    /// Sets the given routing key and dedup key. An event without a routing key gets the context's.
+    pub(crate) async fn set_keys(&self, mut event: Value, client: &Client) -> anyhow::Result<Value> {
+        let of_target = || client.target().routing_key.as_ref().map(|key| key.reveal().to_owned());
+        let given = match &self.service {
+            Some(service) => Some(events::routing_key(client, service).await?),
+            None => self.routing_key.clone(),
+        };
+        if let Some(key) = given.or_else(|| event.get("routing_key").is_none().then(of_target).flatten()) {
+            event["routing_key"] = key.into();
+        }
+        if let Some(key) = &self.dedup_key {
+            event["dedup_key"] = key.as_str().into();
+        }
+        Ok(event)
+    }
+}
+
+/// Reads an event from a file; `-` is standard input.
+pub(crate) fn read_event(file: &Path) -> anyhow::Result<Value> {
+    let given = file_or_stdin(file)?;
+    let event: Value = serde_json::from_str(&given).map_err(|error| {
+        CliError::usage(format!("the event is not JSON: {error}"), "give it as it is sent")
+    })?;
+    if !event.is_object() {
+        anyhow::bail!(CliError::usage("the event is no JSON object", "give it as it is sent to /v2/enqueue"));
+    }
+    Ok(event)
+}

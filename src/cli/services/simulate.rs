@@ -1,0 +1,118 @@
+//! `pd simulate`: who would be paged for an event, when and how.
+
+use std::path::PathBuf;
+
+use http::Method;
+use pd_base::time::Timestamp;
+use pd_client::{Request, times};
+use serde_json::{Value, json};
+
+use super::sample_event::{self, TestEventArgs};
+use crate::error::Exit;
+use crate::incidents::view::{items, text};
+use crate::output::{Tone, escape};
+use crate::session::Session;
+use crate::time_args::{WallClock, ZoneArgs};
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd simulate --summary 'disk full' --source db-1 -s critical
+  $ pd simulate event.json --service database
+  $ ./make-event | pd simulate - -o json
+
+  On Saturday night:
+  $ pd simulate --at 'saturday 23:00' --summary 'disk full'";
+
+/// Simulate whom an event would page
+///
+/// Prints who would be paged, when and how, if nobody responded. Nobody is paged: a copy of the current state processes
+/// the event with its event rules, holds, maintenance windows, escalation policy and notification rules, and its clock
+/// advances until all levels are done.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// File with an event for /v2/enqueue; `-` reads standard input
+    #[arg(value_name = "EVENT", required_unless_present = "summary")]
+    event: Option<PathBuf>,
+    /// Summary, in one line, instead of a file
+    #[arg(long, value_name = "SUMMARY", conflicts_with = "event")]
+    summary: Option<String>,
+    #[command(flatten)]
+    fields: TestEventArgs,
+    /// Time of the event: `saturday 23:00`, ISO 8601, or from now, such as 3h [default: now]
+    #[arg(long, value_name = "TIME")]
+    at: Option<String>,
+    #[command(flatten)]
+    clock: ZoneArgs,
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let now = session.now();
+    let clock = args.clock.clock(now)?;
+    let at = args.at.as_deref().map(|typed| clock.parse_start(typed)).transpose()?;
+    let at = at.filter(|at| *at != now).map(Timestamp::to_iso_millis);
+    let client = session.client().await?;
+    let event = match &args.event {
+        Some(file) => args.fields.set_keys(sample_event::read_event(file)?, &client).await?,
+        None => args.fields.build(args.summary.as_deref().unwrap_or_default(), &client).await?,
+    };
+    let request = Request::command(Method::POST, "/simulate", json!({ "event": event, "at": at }));
+    let simulation = client.fetch(&Request { repeatable: true, ..request }, "simulation").await?;
+    session.out.object("simulation", &simulation, |_| describe(&simulation, &clock), now)?;
+    Ok(Exit::Ok)
+}
+
+/// The routing result first, then the plan, a line per step.
+fn describe(simulation: &Value, clock: &WallClock) -> String {
+    let show = |at: Timestamp| clock.format(at);
+    let at = text(&simulation["at"]);
+    let at = Timestamp::parse(at).map_or_else(|| escape(at), show);
+    let mut lines = vec![format!(
+        "at {at}: {}",
+        escape(&times::format_times(text(&simulation["route"]["summary"]), show))
+    )];
+    let plan: Vec<_> = items(&simulation["plan"])
+        .map(|it| (format_offset(it["after_seconds"].as_u64().unwrap_or_default()), it))
+        .collect();
+    let width = plan.iter().map(|(after, _)| after.len()).max().unwrap_or(0);
+    for (after, planned) in &plan {
+        let said = escape(&times::format_timeline(text(&planned["summary"]), show));
+        lines.push(match &planned["message"] {
+            Value::Null => format!("{after:<width$}    {}", Tone::Faint.paint(&said)),
+            message => {
+                let tone = if message["sent"] == json!(true) { Tone::Good } else { Tone::Bad };
+                format!("{after:<width$}  > {}", tone.paint(&said))
+            }
+        });
+    }
+    if let Some(more) = simulation["more"].as_u64().filter(|more| *more > 0) {
+        lines.push(format!("and {more} more"));
+    }
+    lines.push(escape(&times::format_times(text(&simulation["end_summary"]), show)));
+    lines.join("\n")
+}
+
+/// `+0m`, `+90s`, `+1h30m`
+fn format_offset(seconds: u64) -> String {
+    match (seconds / 3600, seconds / 60 % 60, seconds % 60) {
+        (0, minutes, 0) => format!("+{minutes}m"),
+        (0, 0, seconds) => format!("+{seconds}s"),
+        (0, minutes, seconds) => format!("+{minutes}m{seconds}s"),
+        (hours, 0, _) => format!("+{hours}h"),
+        (hours, minutes, _) => format!("+{hours}h{minutes}m"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn distances_are_short() {
+        for (seconds, said) in
+            [(0, "+0m"), (45, "+45s"), (90, "+1m30s"), (300, "+5m"), (3600, "+1h"), (5400, "+1h30m")]
+        {
+            assert_eq!(format_offset(seconds), said);
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! `pd webhook`: webhook subscriptions, which send events of incidents to URLs.
+
+use http::Method;
+use pd_base::kind::Kind;
+use pd_client::{Request, incidents};
+use serde_json::{Value, json};
+
+use crate::dry_run::DryRun;
+use crate::error::Exit;
+use crate::incidents::view::{field, items, text};
+use crate::lookup;
+use crate::object::{Name, NamePart, Object, Removal, takes, title};
+use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
+use crate::session::Session;
+
+const CREATE_EXAMPLES: &str = "\
+Examples:
+  $ pd webhook create https://chat.example.com/pd
+  $ pd webhook create https://tickets.example.com/hook --description tickets --service web --event triggered,resolved
+  $ pd webhook create https://example.com/hook --team platform --header 'Authorization: Bearer abc'
+
+The receiver can check the header X-PagerDuty-Signature: `v1=` and the HMAC-SHA256 of the body with the secret.";
+
+const NAME_HELP: &str = "Its description or id";
+
+/// Manage webhook subscriptions
+///
+/// A subscription sends what happens to incidents to a URL, in the format of PagerDuty's V3 webhooks.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+}
+
+/// Create a webhook subscription; its secret is shown once
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = CREATE_EXAMPLES)]
+struct Create {
+    /// URL that gets the events
+    #[arg(value_name = "URL")]
+    receiver: String,
+    /// Description, which also names the subscription
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    description: String,
+    /// Only incidents of this service, by name or id
+    #[arg(long, value_name = "SERVICE", conflicts_with = "team")]
+    service: Option<String>,
+    /// Only incidents of this team, by name or id
+    #[arg(long, value_name = "TEAM")]
+    team: Option<String>,
+    /// Only these events, such as triggered,resolved [default: all]
+    #[arg(long, value_name = "EVENTS", value_delimiter = ',')]
+    event: Vec<String>,
+    /// Header to send with each event; may be given several times
+    #[arg(long, value_name = "NAME: VALUE", value_parser = header)]
+    header: Vec<(String, String)>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    Create(Box<Create>),
+    /// List webhook subscriptions, the oldest first
+    #[command(after_long_help = "Examples:\n  $ pd webhook list\n  $ pd webhook list tickets -o wide")]
+    List(NamePart),
+    /// Show a webhook subscription
+    #[command(after_long_help = "Examples:\n  $ pd webhook show tickets")]
+    #[command(mut_arg("name", |name| takes(Kind::Webhook)(name).help(NAME_HELP)))]
+    Show(Name),
+    /// Send events again, also after `pd` has disabled it because its receiver failed
+    #[command(after_long_help = "Examples:\n  $ pd webhook enable tickets")]
+    #[command(mut_arg("name", |name| takes(Kind::Webhook)(name).help(NAME_HELP)))]
+    Enable(Name),
+    /// Send no events until it is enabled
+    #[command(after_long_help = "Examples:\n  $ pd webhook disable tickets")]
+    #[command(mut_arg("name", |name| takes(Kind::Webhook)(name).help(NAME_HELP)))]
+    Disable(Name),
+    /// Send a test message
+    #[command(after_long_help = "Examples:\n  $ pd webhook ping tickets")]
+    #[command(mut_arg("name", |name| takes(Kind::Webhook)(name).help(NAME_HELP)))]
+    Ping(Name),
+    /// Delete a webhook subscription
+    #[command(after_long_help = "Examples:\n  $ pd webhook delete tickets")]
+    #[command(mut_arg("name", |name| takes(Kind::Webhook)(name).help(NAME_HELP)))]
+    Delete(Removal),
+}
+
+fn header(text: &str) -> Result<(String, String), String> {
+    let parts = text.split_once(':').map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()));
+    parts.ok_or_else(|| "expected a name and a value, such as 'X-Token: abc'".to_owned())
+}
+
+const COLUMNS: [Column; 6] = [
+    shrinking("DESCRIPTION", |it, _| field(it, "description")),
+    column("STATUS", |it, _| status(it)),
+    column("FOR", |it, _| Cell::new(scope(it))),
+    shrinking("URL", |it, _| field(&it["delivery_method"], "url")),
+    column("ID", |it, _| field(it, "id")),
+    wide("EVENTS", |it, _| Cell::new(events(it))),
+];
+
+const WEBHOOKS: Object = Object { describe: |it, _| describe(it), ..Object::new(Kind::Webhook, &COLUMNS) };
+
+fn status(it: &Value) -> Cell {
+    match (it["active"].as_bool(), it["delivery_method"]["temporarily_disabled"].as_bool()) {
+        (Some(false), _) => Cell::new("disabled").tone(Tone::Faint),
+        (_, Some(true)) => Cell::new("failed").tone(Tone::Bad),
+        _ => Cell::new("active").tone(Tone::Good),
+    }
+}
+
+fn scope(it: &Value) -> String {
+    let filter = &it["filter"];
+    match text(&filter["type"]).strip_suffix("_reference") {
+        None | Some("account") => "all incidents".to_owned(),
+        Some(kind) => format!("{kind} {}", text(&filter["id"])),
+    }
+}
+
+fn events(it: &Value) -> String {
+    let names = items(&it["events"]).map(|event| text(event).trim_start_matches("incident."));
+    names.collect::<Vec<_>>().join(", ")
+}
+
+fn describe(it: &Value) -> String {
+    let method = &it["delivery_method"];
+    let name = Some(text(&it["description"])).filter(|name| !name.is_empty());
+    let mut told = format!("{}\n", title(&escape(name.unwrap_or_else(|| text(&it["id"])))));
+    let headers: Vec<&str> = items(&method["custom_headers"]).map(|it| text(&it["name"])).collect();
+    let state = match (it["active"].as_bool(), method["temporarily_disabled"].as_bool()) {
+        (Some(false), _) => "disabled",
+        (_, Some(true)) => "disabled for a day, because its receiver has failed",
+        _ => "active",
+    };
+    for (label, value) in [
+        ("status", state.to_owned()),
+        ("url", text(&method["url"]).to_owned()),
+        ("for", scope(it)),
+        ("events", events(it)),
+        ("headers", headers.join(", ")),
+        ("id", text(&it["id"]).to_owned()),
+    ] {
+        if !value.is_empty() {
+            told += &format!("  {label:<8} {}\n", escape(&value));
+        }
+    }
+    told
+}
+
+pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    match args.command {
+        Command::Create(args) => create(session, *args).await,
+        Command::List(args) => WEBHOOKS.list(session, args).await,
+        Command::Show(args) => WEBHOOKS.show(session, &args).await,
+        Command::Enable(args) => change(session, &args, Method::POST, "/enable", json!({}), "enabled").await,
+        Command::Disable(args) => {
+            let body = json!({"webhook_subscription": {"active": false}});
+            change(session, &args, Method::PUT, "", body, "disabled").await
+        }
+        Command::Ping(args) => ping(session, &args).await,
+        Command::Delete(args) => {
+            let what = |it: &Value| format!("delete the webhook subscription {}", escape(text(&it["id"])));
+            match WEBHOOKS.remove(session, &args, what).await? {
+                Some(gone) => {
+                    WEBHOOKS.print(session, &gone, |_| format!("deleted {}", escape(text(&gone["id"]))))
+                }
+                None => Ok(Exit::Ok),
+            }
+        }
+    }
+}
+
+async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let of = args.service.map(|name| (Kind::Service, name)).or(args.team.map(|name| (Kind::Team, name)));
+    let filter = match &of {
+        Some((kind, name)) => lookup::reference(*kind, lookup::id(&client, *kind, name).await?),
+        None => json!({"type": "account_reference"}),
+    };
+    let header = |(name, value): &(String, String)| json!({"name": name, "value": value});
+    let headers: Vec<Value> = args.header.iter().map(header).collect();
+    let what = format!("send events to {}", escape(&args.receiver));
+    let mut body = json!({"webhook_subscription": {
+        "type": "webhook_subscription",
+        "description": args.description,
+        "delivery_method": {"type": "http_delivery_method", "url": args.receiver, "custom_headers": headers},
+        "filter": filter,
+    }});
+    if !args.event.is_empty() {
+        let events: Vec<String> = args.event.iter().map(|event| full_name(event)).collect();
+        body["webhook_subscription"]["events"] = events.into();
+    }
+    let kind = Kind::Webhook.names();
+    if let Some(exit) = args.dry.report(session, kind.singular, &body[kind.singular], &what)? {
+        return Ok(exit);
+    }
+    let made =
+        incidents::submit(&client, Method::POST, &format!("/{}", kind.plural), body, kind.singular).await?;
+    let secret = text(&made["delivery_method"]["secret"]);
+    WEBHOOKS
+        .print(session, &made, |_| format!("id {}\nsecret {}", escape(text(&made["id"])), escape(secret)))?;
+    if session.out.is_text() && !session.out.is_quiet() {
+        session.out.note("the secret signs the events; it is not shown again");
+    }
+    Ok(Exit::Ok)
+}
+
+/// The API's name of an event, which may lack `incident.`.
+fn full_name(event: &str) -> String {
+    let event = event.trim();
+    if event.starts_with("incident.") || event.starts_with("service.") {
+        event.to_owned()
+    } else {
+        format!("incident.{event}")
+    }
+}
+
+async fn change(
+    session: &mut Session,
+    args: &Name,
+    method: Method,
+    path: &str,
+    body: Value,
+    done: &str,
+) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let kind = Kind::Webhook.names();
+    let id = lookup::id(&client, Kind::Webhook, &args.name).await?;
+    let it = incidents::submit(&client, method, &format!("/{}/{id}{path}", kind.plural), body, kind.singular)
+        .await?;
+    WEBHOOKS.print(session, &it, |_| format!("{done} {}", escape(&id)))
+}
+
+async fn ping(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let it = lookup::find(&client, Kind::Webhook, &args.name).await?;
+    let path = format!("/{}/{}/ping", Kind::Webhook.names().plural, text(&it["id"]));
+    client.send(&Request::command(Method::POST, path, json!({})).with_key(session.fresh_key())).await?;
+    WEBHOOKS.print(session, &it, |_| {
+        format!("a test message is on its way to {}", escape(text(&it["delivery_method"]["url"])))
+    })
+}

@@ -1,0 +1,33 @@
+//! The client of the REST API, and what it does while the server is unreachable.
+//!
+//! - [`contexts`]: the user's servers, with their tokens.
+//! - [`Client`]: requests, with timeouts, bounded retries and typed errors.
+//! - [`events`], [`incidents`]: the most frequent requests.
+//! - [`names`]: finds resources by name.
+//! - [`pagerduty`], [`opsgenie`], [`grafana_oncall`]: read and translate an account; [`import`] has what they share.
+//! - [`stream`]: live changes.
+//! - [`times`]: times in the server's texts.
+//! - [`token`]: reads tokens.
+//! - [`spool`]: events kept on disk while the server is unreachable.
+
+mod certificate;
+pub mod contexts;
+mod error;
+pub mod events;
+mod http;
+pub mod incidents;
+pub mod names;
+pub mod pages;
+mod pd_only;
+mod private_file;
+mod response;
+pub mod saved;
+pub mod spool;
+pub mod stream;
+mod target;
+pub mod times;
+pub mod token;
+
+pub use error::Error;
+pub use http::{Client, Request, Response, Timeouts};
+pub use target::{Secret, ServerKind, Target};

@@ -1,0 +1,49 @@
+//! Types, facts and rules. Everything here is pure and synchronous: `now` is a parameter, there is no I/O, no clock and
+//! no randomness, and nothing outside `domain` is used.
+//!
+//! Reading order: [`time`] and [`id`]; the types ([`event`], [`user`] with [`channel`], [`service`] with
+//! [`support_hours`], [`policy`], [`schedule`], [`incident`] with [`incident_event`], [`responder`], [`purpose`] and
+//! [`action`], [`expression`] and [`rule`], [`maintenance`], [`heartbeat`], [`team`], [`subscriber`] with [`webhook`],
+//! [`access`] and [`privacy`], [`audit`]); commands ([`command`], and [`desired`] for configuration as files hold it);
+//! the two state machines, [`incidents`] and [`notify`]; and [`analysis`], which uses both.
+
+pub mod access;
+pub mod action;
+pub mod analysis;
+pub mod answer;
+pub mod audit;
+pub mod change_event;
+pub mod channel;
+pub mod command;
+mod consumed_facts;
+pub mod cron;
+pub mod desired;
+pub mod directions;
+mod errors;
+pub mod event;
+pub mod expression;
+pub mod format;
+pub mod forward;
+pub mod heartbeat;
+pub mod id;
+pub mod incident;
+pub mod incident_event;
+pub mod incidents;
+pub mod maintenance;
+pub mod notify;
+pub mod policy;
+pub mod privacy;
+pub mod purpose;
+pub mod responder;
+pub mod rule;
+pub mod schedule;
+pub mod sealed;
+pub mod service;
+pub mod shift_notice;
+pub mod subscriber;
+pub mod support_hours;
+pub mod team;
+pub mod team_channel;
+pub mod token;
+pub mod user;
+pub mod webhook;

@@ -1,0 +1,372 @@
+//! Puts an imported account together, so that it is valid: names are unique, limits are kept, everybody can be paged.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pd_base::address;
+use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
+use pd_wire::configuration::{
+    Configuration, ContactMethod, Level, NotificationRule, Policy, Rule, Schedule, Service, Target, User,
+};
+
+use super::layers::{DAY, Part, length};
+use super::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount, literal};
+
+/// Leaves room for a number in the shortest limit of names.
+const NAME_CHARS_MAX: usize = 90;
+const TARGETS_MAX: usize = 10;
+const LEVELS_MAX: usize = 20;
+const RULES_MAX: usize = 200;
+/// The wait of a last level that has none, in seconds.
+const LAST_WAIT: u64 = 30 * 60;
+
+pub(crate) struct Builder {
+    pub(crate) now: Timestamp,
+    pub(crate) file: Configuration,
+    /// These three by the source's ids.
+    pub(crate) emails: BTreeMap<String, String>,
+    pub(crate) teams: BTreeMap<String, String>,
+    schedules: BTreeMap<String, SourceSchedule>,
+    overrides: Vec<ImportedOverride>,
+    names: BTreeSet<(Kind, String)>,
+    /// By reason: a large account has the same one for thousands of users.
+    skipped: BTreeMap<String, BTreeSet<String>>,
+    /// For services that page nobody, once there is one.
+    spare: Option<Service>,
+}
+
+/// Whom an escalation pages, so many seconds after it began.
+pub(crate) struct Step {
+    pub(crate) after: u64,
+    pub(crate) targets: Vec<Target>,
+    pub(crate) round_robin: bool,
+}
+
+/// How a user is told, so many seconds after a page.
+pub(crate) struct Notification {
+    pub(crate) urgency: &'static str,
+    pub(crate) after: u64,
+    pub(crate) channel: &'static str,
+    pub(crate) address: String,
+}
+
+/// A route of the source. Its service has no name yet; `None`: it pages nobody.
+pub(crate) struct Route {
+    pub(crate) name: String,
+    /// The error is what conditions here cannot express.
+    pub(crate) condition: Result<String, &'static str>,
+    pub(crate) to: Option<Service>,
+}
+
+impl Builder {
+    pub(crate) fn new(now: Timestamp) -> Self {
+        let (file, emails, teams, schedules, overrides, names, skipped) = Default::default();
+        Self { now, file, emails, teams, schedules, overrides, names, skipped, spare: None }
+    }
+
+    pub(crate) fn finish(self) -> TranslatedAccount {
+        let skipped =
+            self.skipped.into_iter().map(|(why, what)| format!("{why}: {}", Vec::from_iter(what).join(", ")));
+        TranslatedAccount {
+            configuration: self.file,
+            overrides: self.overrides,
+            skipped: skipped.collect(),
+            schedules: self.schedules.into_values().collect(),
+        }
+    }
+
+    pub(crate) fn skip(&mut self, name: &str, why: &str) {
+        self.skipped.entry(why.to_owned()).or_default().insert(format!("`{name}`"));
+    }
+
+    pub(crate) fn unique_name(&mut self, kind: Kind, wanted: &str) -> String {
+        let wanted: String = Some(wanted.trim())
+            .filter(|it| !it.is_empty())
+            .unwrap_or("unnamed")
+            .chars()
+            .take(NAME_CHARS_MAX)
+            .collect();
+        let mut names =
+            (1..).map(|n| if n == 1 { wanted.trim().to_owned() } else { format!("{wanted} ({n})") });
+        names.find(|name| self.names.insert((kind, name.to_lowercase()))).unwrap_or_default()
+    }
+
+    pub(crate) fn user(
+        &mut self,
+        id: String,
+        mut user: User,
+        contacts: Vec<(&str, String)>,
+        mut steps: Vec<Notification>,
+    ) {
+        let Ok(email) = address::email(&user.email.to_lowercase()) else {
+            return self.skip(&user.name, "users without a valid e-mail address");
+        };
+        self.emails.insert(id, email.clone());
+        if !self.names.insert((Kind::User, email.clone())) {
+            return self.skip(&email, "further users with the same e-mail address, who are one user here");
+        }
+        let mut methods: Vec<ContactMethod> = Vec::new();
+        let has = |all: &[ContactMethod], kind: &str, to: &str| {
+            all.iter().any(|it| it.kind == kind && it.address.eq_ignore_ascii_case(to))
+        };
+        for (kind, to) in [("email", email.clone())].into_iter().chain(contacts) {
+            let is_valid =
+                if kind == "email" { address::email(&to).is_ok() } else { address::phone(&to, None).is_ok() };
+            if !is_valid {
+                self.skip(&email, "contact methods with an invalid address");
+            } else if !has(&methods, kind, &to) {
+                methods.push(ContactMethod {
+                    kind: kind.to_owned(),
+                    address: to,
+                    ..ContactMethod::default()
+                });
+            }
+        }
+        steps.retain(|it| has(&methods, it.channel, &it.address));
+        if !steps.iter().any(|it| it.urgency == "high" && it.channel != "email") {
+            self.skip(&email, "only e-mail pages these users; `pd user contact add` adds what wakes them");
+        }
+        for urgency in ["high", "low"] {
+            if !steps.iter().any(|it| it.urgency == urgency && it.after == 0) {
+                steps.push(Notification { urgency, after: 0, channel: "email", address: email.clone() });
+            }
+        }
+        let rules: BTreeSet<_> = steps
+            .iter()
+            .map(|it| {
+                (it.urgency, it.after.min(DAY), format!("{} {}", it.channel, it.address.to_lowercase()))
+            })
+            .collect();
+        let rules = rules.into_iter().map(|(urgency, after, contact_method)| NotificationRule {
+            urgency: urgency.to_owned(),
+            contact_method,
+            delay: (after > 0).then(|| length(after)),
+            ..NotificationRule::default()
+        });
+        user.time_zone = user.time_zone.map(|zone| self.zone(&email, &zone));
+        let name = if user.name.trim().is_empty() { &email } else { &user.name }
+            .chars()
+            .take(NAME_CHARS_MAX)
+            .collect();
+        self.file.users.get_or_insert_default().push(User {
+            email,
+            name,
+            contact_methods: Some(methods),
+            notification_rules: Some(rules.collect()),
+            ..user
+        });
+    }
+
+    pub(crate) fn zone(&mut self, of: &str, zone: &str) -> String {
+        address::time_zone(zone).unwrap_or_else(|_| {
+            self.skip(of, "unknown time zones, which are UTC here");
+            "UTC".to_owned()
+        })
+    }
+
+    pub(crate) fn team_names(&self, id: &str) -> Option<Vec<String>> {
+        self.teams.get(id).map(|name| vec![name.clone()])
+    }
+
+    /// `shifts` is who the source says is on call.
+    pub(crate) fn schedule(
+        &mut self,
+        id: String,
+        head: &Schedule,
+        mut parts: Vec<Part>,
+        shifts: Vec<Shift>,
+        caveats: Vec<String>,
+    ) {
+        parts.resize_with(parts.len().max(1), Part::default);
+        let mut names = Vec::new();
+        for (number, part) in (1..).zip(parts) {
+            let name = self.unique_name(
+                Kind::Schedule,
+                &if number == 1 { head.name.clone() } else { format!("{} / {number}", head.name) },
+            );
+            let covers = part
+                .overrides
+                .into_iter()
+                .filter(|it| it.end > self.now && self.names.contains(&(Kind::User, it.user.clone())));
+            self.overrides.extend(covers.map(|it| ImportedOverride {
+                schedule: name.clone(),
+                user: it.user,
+                start: it.start.to_iso(),
+                end: it.end.to_iso(),
+            }));
+            self.file.schedules.get_or_insert_default().push(Schedule {
+                name: name.clone(),
+                layers: part.layers,
+                ..head.clone()
+            });
+            names.push(name);
+        }
+        if names.len() > 1 {
+            self.skip(&head.name, "several on call in one schedule; here it is split into `NAME / 2` and so on, and policies page them all");
+        }
+        caveats.iter().for_each(|why| self.skip(&head.name, why));
+        self.schedules.insert(id, SourceSchedule { names, shifts, caveats });
+    }
+
+    /// Says that a rotation has become overrides, which end.
+    pub(crate) fn skip_rotation(&mut self, schedule: &str, feature: &str) {
+        self.skip(schedule, &format!("rotations with {feature}; their shifts are overrides here and END after about 4 months, so give these schedules layers"));
+    }
+
+    pub(crate) fn schedule_targets(&self, id: &str) -> Vec<Target> {
+        self.schedules
+            .get(id)
+            .into_iter()
+            .flat_map(|it| &it.names)
+            .map(|name| Target { user: None, schedule: Some(name.clone()) })
+            .collect()
+    }
+
+    pub(crate) fn user_targets<'a>(&self, ids: impl IntoIterator<Item = &'a str>) -> Vec<Target> {
+        ids.into_iter()
+            .filter_map(|id| self.emails.get(id))
+            .map(|email| Target { user: Some(email.clone()), schedule: None })
+            .collect()
+    }
+
+    /// Adds a policy, and returns a service without a name that pages by it. `None`: it would page nobody.
+    pub(crate) fn policy(
+        &mut self,
+        mut policy: Policy,
+        mut steps: Vec<Step>,
+        last_wait: u64,
+    ) -> Option<Service> {
+        let start = steps.iter().map(|it| it.after).min().unwrap_or_default();
+        if steps.iter().any(|it| it.targets.is_empty()) {
+            self.skip(&policy.name, "steps of escalations that page nobody who is imported");
+        }
+        steps.retain(|it| !it.targets.is_empty());
+        steps.sort_by_key(|it| it.after);
+        let groups: Vec<_> = steps.chunk_by(|a, b| a.after == b.after).collect();
+        for (index, group) in groups.iter().enumerate().take(LEVELS_MAX) {
+            let mut seen = BTreeSet::new();
+            let mut targets: Vec<_> = group
+                .iter()
+                .flat_map(|it| &it.targets)
+                .filter(|it| seen.insert((&it.user, &it.schedule)))
+                .cloned()
+                .collect();
+            if targets.len() > TARGETS_MAX || groups.len() > LEVELS_MAX {
+                self.skip(
+                    &policy.name,
+                    &format!("targets beyond {TARGETS_MAX} of a level, or levels beyond {LEVELS_MAX}"),
+                );
+                targets.truncate(TARGETS_MAX);
+            }
+            if group.len() > 1 && group.iter().any(|it| it.round_robin) {
+                self.skip(&policy.name, "round robin beside other steps; here all are paged");
+            }
+            let wait = groups.get(index + 1).map_or(last_wait, |next| next[0].after - group[0].after);
+            let delay = length(if wait == 0 { LAST_WAIT } else { wait.min(7 * DAY) });
+            policy.levels.push(Level {
+                delay,
+                targets,
+                channels: Vec::new(),
+                round_robin: group.len() == 1 && group[0].round_robin,
+            });
+        }
+        if policy.levels.is_empty() {
+            self.skip(&policy.name, "escalations that page nobody; here their alerts page an administrator");
+            return None;
+        }
+        policy.name = self.unique_name(Kind::Policy, &policy.name);
+        let service = Service {
+            escalation_policy: policy.name.clone(),
+            auto_pause: (start > 0).then(|| length(start.min(DAY))),
+            ..Service::default()
+        };
+        self.file.escalation_policies.get_or_insert_default().push(policy);
+        Some(service)
+    }
+
+    /// A service without a name that pages the account's owner or an administrator.
+    pub(crate) fn spare(&mut self) -> Service {
+        if self.spare.is_none() {
+            let first =
+                self.file.users.iter().flatten().min_by_key(|it| {
+                    (it.role.as_deref() != Some("owner"), it.role.as_deref() != Some("admin"))
+                });
+            let targets =
+                first.map(|it| Target { user: Some(it.email.clone()), schedule: None }).into_iter().collect();
+            self.spare = self.policy(
+                Policy { name: "Not routed".to_owned(), ..Policy::default() },
+                vec![Step { after: 0, targets, round_robin: false }],
+                0,
+            );
+        }
+        self.spare.clone().unwrap_or_default()
+    }
+
+    /// Adds a service with its routes, of which the first that fits wins. Returns its index.
+    ///
+    /// After a route that is left out nothing is suppressed: that would silence the alerts which it paged for.
+    pub(crate) fn service(&mut self, name: &str, default: Option<Service>, routes: Vec<Route>) -> usize {
+        let (name, mut is_whole) = (self.unique_name(Kind::Service, name), true);
+        for route in routes {
+            let title = format!("{name} / {}", route.name);
+            let condition = match route.condition {
+                Ok(_) if self.file.event_rules.as_ref().is_some_and(|all| all.len() >= RULES_MAX) => {
+                    Err("no room among the global event rules")
+                }
+                Ok(_) if route.to.is_none() && !is_whole => Err("silence after a route that is left out"),
+                other => other,
+            };
+            let condition = match condition {
+                Ok(condition) => condition,
+                Err(why) => {
+                    self.skip(
+                        &title,
+                        &format!(
+                            "routes with {why}; their alerts take the next route, or page an administrator"
+                        ),
+                    );
+                    is_whole = false;
+                    continue;
+                }
+            };
+            let route = route.to.map(|to| {
+                let name = self.unique_name(Kind::Service, &title);
+                self.file.services.get_or_insert_default().push(Service { name: name.clone(), ..to });
+                name
+            });
+            let when = Some(format!("service == {} and ({condition})", literal(&name)));
+            let rule = Rule {
+                name: self.unique_name(Kind::EventRule, &title),
+                when,
+                stop: true,
+                suppress: route.is_none(),
+                route,
+                ..Rule::default()
+            };
+            self.file.event_rules.get_or_insert_default().push(rule);
+        }
+        let event_rules = (default.is_none() && is_whole)
+            .then(|| vec![Rule { name: "pages nobody".to_owned(), suppress: true, ..Rule::default() }]);
+        let service = Service { name, event_rules, ..default.unwrap_or_else(|| self.spare()) };
+        let services = self.file.services.get_or_insert_default();
+        services.push(service);
+        services.len() - 1
+    }
+
+    pub(crate) fn service_at(&mut self, index: usize) -> &mut Service {
+        &mut self.file.services.get_or_insert_default()[index]
+    }
+
+    /// The service, and those to which its routes lead.
+    pub(crate) fn with_routed(&mut self, index: usize) -> Vec<String> {
+        let name = self.service_at(index).name.clone();
+        let start = format!("service == {} and", literal(&name));
+        let rules = self
+            .file
+            .event_rules
+            .iter()
+            .flatten()
+            .filter(|it| it.when.as_ref().is_some_and(|it| it.starts_with(&start)));
+        rules.filter_map(|it| it.route.clone()).chain([name]).collect()
+    }
+}

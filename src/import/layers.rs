@@ -1,0 +1,91 @@
+//! Shares rotations out among schedules. Elsewhere several users may be on call at once; a schedule here has one.
+
+use pd_base::config;
+use pd_base::time::{Timestamp, parse_time_of_day};
+use pd_wire::configuration::{DAYS, DurationValue, Layer, Restriction};
+
+use super::Shift;
+
+/// In seconds.
+pub const HOUR: u64 = 3_600;
+pub const DAY: u64 = 24 * HOUR;
+pub const WEEK: u64 = 7 * DAY;
+
+/// One of the schedules that a schedule becomes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Part {
+    pub(crate) layers: Vec<Layer>,
+    pub(crate) overrides: Vec<Shift>,
+}
+
+/// Adds a layer to the first part in which it hides no other. Returns that part's index.
+pub(crate) fn add_layer(parts: &mut Vec<Part>, layer: Layer) -> usize {
+    let index = first_free(parts, |part| !part.layers.iter().any(|known| overlap(known, &layer)));
+    parts[index].layers.push(layer);
+    index
+}
+
+/// Adds shifts that no layer can express, as overrides in parts without layers.
+pub(crate) fn add_shifts(parts: &mut Vec<Part>, mut shifts: Vec<Shift>) {
+    shifts.sort();
+    shifts.dedup();
+    for shift in shifts {
+        let index = first_free(parts, |part| {
+            part.layers.is_empty() && part.overrides.last().is_none_or(|last| last.end <= shift.start)
+        });
+        parts[index].overrides.push(shift);
+    }
+}
+
+fn first_free(parts: &mut Vec<Part>, is_free: impl Fn(&Part) -> bool) -> usize {
+    parts.iter().position(is_free).unwrap_or_else(|| {
+        parts.push(Part::default());
+        parts.len() - 1
+    })
+}
+
+/// Whether it is within the limits of a layer.
+pub(crate) fn fits(layer: &Layer) -> bool {
+    (1..=100).contains(&layer.users.len())
+        && (HOUR / 4..=366 * DAY).contains(&seconds(&layer.turn))
+        && layer.restrictions.len() <= 28
+}
+
+/// Whether users of both may be on call at the same time.
+pub(crate) fn overlap(one: &Layer, other: &Layer) -> bool {
+    let at = |time: &Option<String>| time.as_deref().and_then(Timestamp::parse);
+    let ends_before =
+        |a: &Layer, b: &Layer| at(&a.end).zip(at(&b.start)).is_some_and(|(end, start)| end <= start);
+    let ahead = |from: u64, to: u64| (to + WEEK - from) % WEEK;
+    let meets = |a: &(u64, u64)| hours(other).iter().any(|b| ahead(a.0, b.0) < a.1 || ahead(b.0, a.0) < b.1);
+    !ends_before(one, other) && !ends_before(other, one) && hours(one).iter().any(meets)
+}
+
+/// When a layer serves: starts from Monday's midnight, and lengths.
+fn hours(layer: &Layer) -> Vec<(u64, u64)> {
+    let mut hours = Vec::new();
+    for it in &layer.restrictions {
+        let days = (0..).zip(DAYS).filter(|(_, name)| it.day.as_deref().is_none_or(|day| day == *name));
+        let start = u64::from(parse_time_of_day(&it.start).unwrap_or_default());
+        hours.extend(days.map(|(day, _)| (day * DAY + start, seconds(&it.duration))));
+    }
+    if hours.is_empty() { vec![(0, WEEK)] } else { hours }
+}
+
+/// `day` is 0 for Monday, or `None` for every day.
+pub fn restriction(day: Option<u64>, start: u64, seconds: u64) -> Restriction {
+    let start = format!("{:02}:{:02}:{:02}", start / HOUR % 24, start / 60 % 60, start % 60);
+    Restriction { day: day.map(|day| DAYS[(day % 7) as usize].to_owned()), start, duration: length(seconds) }
+}
+
+/// As people write it: `7d`.
+pub fn length(seconds: u64) -> DurationValue {
+    DurationValue::Text(config::exact_duration(std::time::Duration::from_secs(seconds)))
+}
+
+pub(crate) fn seconds(length: &DurationValue) -> u64 {
+    match length {
+        DurationValue::Seconds(seconds) => *seconds,
+        DurationValue::Text(text) => config::duration(text).unwrap_or_default().as_secs(),
+    }
+}

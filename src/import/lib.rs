@@ -1,0 +1,91 @@
+//! What imports from all sources share: their result, how it is put together, its proof, and its form for Terraform.
+
+pub(crate) mod builder;
+pub mod grafana_oncall;
+pub mod layers;
+pub mod opsgenie;
+pub mod pagerduty;
+pub mod proof;
+pub mod terraform;
+
+use pd_base::time::Timestamp;
+use pd_wire::configuration::Configuration;
+use serde_json::Value;
+
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct TranslatedAccount {
+    pub configuration: Configuration,
+    /// Current and future overrides: configuration files do not hold them.
+    pub overrides: Vec<ImportedOverride>,
+    /// What is not imported, and why, in sentences.
+    pub skipped: Vec<String>,
+    pub schedules: Vec<SourceSchedule>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ImportedOverride {
+    pub schedule: String,
+    /// An e-mail address.
+    pub user: String,
+    /// ISO 8601.
+    pub start: String,
+    /// ISO 8601.
+    pub end: String,
+}
+
+/// Who the source says is on call in one of its schedules.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SourceSchedule {
+    /// The schedules that it becomes here; at least one.
+    pub names: Vec<String>,
+    pub shifts: Vec<Shift>,
+    /// What it has that is known to make a difference.
+    pub caveats: Vec<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Shift {
+    pub start: Timestamp,
+    pub end: Timestamp,
+    /// An e-mail address, unless the source has none.
+    pub user: String,
+}
+
+impl Shift {
+    pub fn of(start: &Value, end: &Value, user: &str) -> Option<Self> {
+        Some(Self { start: time(start)?, end: time(end)?, user: user.to_lowercase() })
+            .filter(|it| it.start < it.end)
+    }
+}
+
+pub(crate) fn time(value: &Value) -> Option<Timestamp> {
+    Timestamp::parse(value.as_str()?)
+}
+
+pub(crate) fn number(value: &Value) -> u64 {
+    value.as_u64().unwrap_or_default()
+}
+
+/// A text that is not blank.
+pub(crate) fn given(value: &Value) -> Option<String> {
+    Some(text(value).trim().to_owned()).filter(|it| !it.is_empty())
+}
+
+/// A text in the condition of an event rule.
+pub(crate) fn literal(text: &str) -> String {
+    Value::from(text).to_string()
+}
+
+/// A text; empty if it is none.
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(crate) fn id(value: &Value) -> String {
+    text(&value["id"]).to_owned()
+}
+
+/// The items of a list; none if it is none.
+pub(crate) fn items(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}

@@ -1,0 +1,44 @@
+//! Reads an account of Opsgenie, and translates it to configuration. [`fetch()`] sends the requests, the rest is pure.
+
+mod conditions;
+mod escalations;
+mod fetch;
+mod keys;
+mod people;
+mod schedules;
+mod services;
+
+use serde_json::Value;
+
+pub use self::fetch::{Account, fetch};
+pub use self::keys::Keys;
+use pd_base::time::Timestamp;
+
+use crate::builder::Builder;
+use crate::layers::{DAY, HOUR};
+use crate::{TranslatedAccount, number, text};
+
+pub fn translate(account: &Account, keys: &Keys, now: Timestamp) -> TranslatedAccount {
+    let mut out = Builder::new(now);
+    for what in &account.refused {
+        out.skip(what, "lists that the API refused");
+    }
+    account.users.iter().for_each(|it| people::user(&mut out, it));
+    account.teams.iter().for_each(|it| people::team(&mut out, it));
+    account.schedules.iter().for_each(|it| schedules::schedule(&mut out, it));
+    services::services(&mut out, account, keys);
+    out.finish()
+}
+
+fn seconds(amount: &Value, unit: &Value) -> u64 {
+    number(amount).saturating_mul(match text(unit) {
+        "seconds" => 1,
+        "hours" => HOUR,
+        "days" => DAY,
+        _ => 60,
+    })
+}
+
+fn delay(value: &Value) -> u64 {
+    seconds(&value["timeAmount"], &value["timeUnit"])
+}

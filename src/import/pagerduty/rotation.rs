@@ -1,0 +1,296 @@
+//! Translates a recurring event (RFC 5545) of a shift-based schedule to layers.
+
+use jiff::civil::DateTime;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use pd_wire::configuration::{DurationValue, Layer, Restriction};
+use serde_json::Value;
+
+use super::{DAYS, items, text};
+use crate::layers::{DAY, HOUR, WEEK};
+
+/// Limits of a layer: its users, and the length of its turns in seconds.
+const USERS_MAX: u64 = 100;
+const TURN_MAX: u64 = 366 * DAY;
+const TURN_MIN: u64 = 15 * 60;
+
+const UNREADABLE: &str = "a rule of recurrence that cannot be read";
+
+/// How shifts follow each other.
+enum ShiftPattern {
+    /// Without pauses; the length of each, in seconds.
+    Continuous(u64),
+    /// A part of every day.
+    Daily,
+    /// On some days of every week, counted from the day of the first shift.
+    Weekly(Vec<u64>),
+}
+
+/// The layers of an event, in one group for each user who is on call at the same time.
+///
+/// # Errors
+/// The feature of the event that layers do not have.
+pub(super) fn layers(event: &Value, users: &[String], zone: &Zone) -> Result<Vec<Vec<Layer>>, &'static str> {
+    let at = |name: &str| Timestamp::parse(text(&event[name]["date_time"]));
+    let (Some(first), Some(end)) = (at("start_time"), at("end_time")) else {
+        return Err("times that cannot be read");
+    };
+    let begins = zone.civil(first);
+    // In civil time, so that a week has seven days when the clocks change, too.
+    let length = u64::try_from(zone.civil(end).duration_since(begins).as_secs()).unwrap_or_default();
+    if length == 0 {
+        return Err("shifts that end before they begin");
+    }
+    let pace = shift_pattern(&parse_recurrence(&event["recurrence"])?, begins, length)?;
+    let strategy = &event["assignment_strategy"];
+    let each = strategy["shifts_per_member"].as_u64().unwrap_or(1).max(1);
+    let together = text(&strategy["type"]) == "every_member_assignment_strategy";
+    let shifts = ShiftSeries { event, first, begins, length };
+    if together || users.len() < 2 {
+        let alone = |user: &String| vec![shifts.build_layer(vec![user.clone()], WEEK, &pace, "")];
+        return Ok(users.iter().map(alone).collect());
+    }
+    let turn = match &pace {
+        ShiftPattern::Continuous(length) => length.saturating_mul(each),
+        ShiftPattern::Daily => DAY.saturating_mul(each),
+        ShiftPattern::Weekly(days) => return shifts.layers_by_day(users, each, days).map(|it| vec![it]),
+    };
+    if !(TURN_MIN..=TURN_MAX).contains(&turn) {
+        return Err("turns that are too short or too long");
+    }
+    Ok(vec![vec![shifts.build_layer(users.to_vec(), turn, &pace, "")]])
+}
+
+/// A recurrence rule, as far as layers support it.
+struct Recurrence {
+    /// An hour, a day or a week, in seconds.
+    unit: u64,
+    /// The interval, in units.
+    interval: u64,
+    /// Days of the week; 0 is Monday.
+    days: Vec<u64>,
+}
+
+fn parse_recurrence(recurrence: &Value) -> Result<Recurrence, &'static str> {
+    let mut lines = items(recurrence).filter_map(Value::as_str);
+    let line = match (lines.next(), lines.next()) {
+        (Some(line), None) => line.to_uppercase(),
+        (None, _) => return Err("shifts that do not recur"),
+        (Some(_), Some(_)) => return Err("dates that are added or left out"),
+    };
+    let (mut unit, mut every, mut days) = (0, 1, Vec::new());
+    for part in line.trim().trim_start_matches("RRULE:").split(';').filter(|part| !part.is_empty()) {
+        match part.split_once('=').ok_or(UNREADABLE)? {
+            ("FREQ", "HOURLY") => unit = HOUR,
+            ("FREQ", "DAILY") => unit = DAY,
+            ("FREQ", "WEEKLY") => unit = WEEK,
+            ("FREQ", "MONTHLY" | "YEARLY") => return Err("turns of a month or a year"),
+            ("INTERVAL", number) => every = number.parse().map_err(|_| UNREADABLE)?,
+            ("BYDAY", named) => {
+                for name in named.split(',') {
+                    let day = ["MO", "TU", "WE", "TH", "FR", "SA", "SU"].iter().position(|it| *it == name);
+                    days.push(day.ok_or("days of a month")? as u64);
+                }
+            }
+            // The first day of a week matters only if weeks are skipped, which layers do not support.
+            ("WKST", _) => {}
+            _ => return Err("a rule of recurrence that is more than days and weeks"),
+        }
+    }
+    if unit == 0 || !(1..=1_000).contains(&every) {
+        Err(UNREADABLE)
+    } else {
+        Ok(Recurrence { unit, interval: every, days })
+    }
+}
+
+fn shift_pattern(rule: &Recurrence, begins: DateTime, length: u64) -> Result<ShiftPattern, &'static str> {
+    let Recurrence { unit, interval: every, ref days } = *rule;
+    let first = u64::from(begins.weekday().to_monday_zero_offset().unsigned_abs());
+    let mut days: Vec<u64> = days.iter().map(|day| (day + 7 - first) % 7).collect();
+    days.sort_unstable();
+    days.dedup();
+    let alone = days.is_empty() || (unit == WEEK && days == [0]);
+    if alone && length == unit * every {
+        return Ok(ShiftPattern::Continuous(length));
+    }
+    if unit == HOUR || every > 1 {
+        return Err("pauses between the shifts");
+    }
+    if unit == DAY && days.is_empty() {
+        days = (0..7).collect();
+    }
+    if days.is_empty() {
+        days.push(0);
+    }
+    Ok(match days.len() {
+        7 if length == DAY => ShiftPattern::Continuous(DAY),
+        7 if length < DAY => ShiftPattern::Daily,
+        _ => ShiftPattern::Weekly(days),
+    })
+}
+
+/// The shifts of an event: the first, and how long each is.
+struct ShiftSeries<'e> {
+    event: &'e Value,
+    first: Timestamp,
+    begins: DateTime,
+    length: u64,
+}
+
+impl ShiftSeries<'_> {
+    fn build_layer(&self, users: Vec<String>, turn: u64, pace: &ShiftPattern, suffix: &str) -> Layer {
+        let Self { event, first, begins, length } = self;
+        let time = begins.time();
+        let part = |number: i8| u64::from(number.unsigned_abs());
+        let weekday = |after: u64| (part(begins.weekday().to_monday_zero_offset()) + after) % 7;
+        let restriction = |day: Option<u64>| Restriction {
+            day: day.and_then(|day| DAYS.get(usize::try_from(day).ok()?)).map(|day| (*day).to_owned()),
+            start: time.strftime("%H:%M:%S").to_string(),
+            duration: DurationValue::Seconds((*length).min(WEEK)),
+        };
+        let restrictions = match pace {
+            ShiftPattern::Continuous(_) => Vec::new(),
+            ShiftPattern::Daily => vec![restriction(None)],
+            ShiftPattern::Weekly(days) => days.iter().map(|day| restriction(Some(weekday(*day)))).collect(),
+        };
+        let since = event["effective_since"].as_str();
+        let until = event["effective_until"].as_str();
+        Layer {
+            name: format!("{}{suffix}", text(&event["name"])),
+            users,
+            rotation_start: first.to_iso(),
+            turn: DurationValue::Seconds(turn),
+            start: since.map(str::to_owned),
+            end: until.map(str::to_owned),
+            restrictions,
+            working_days: false,
+        }
+    }
+
+    /// Turns change within a week: each day has its own order of users, which repeats after some weeks. Days with the
+    /// same order form one layer.
+    fn layers_by_day(&self, users: &[String], each: u64, days: &[u64]) -> Result<Vec<Layer>, &'static str> {
+        let next = days.iter().skip(1).copied().chain(days.first().map(|first| first + 7));
+        if days.iter().zip(next).any(|(day, next)| (next - day) * DAY < self.length) {
+            return Err("shifts that begin before the one before has ended");
+        }
+        let (shifts, people) = (days.len() as u64, users.len() as u64);
+        let round = people.saturating_mul(each);
+        let weeks = round / common_divisor(round, shifts);
+        if weeks > USERS_MAX {
+            return Err("turns that repeat after years");
+        }
+        let mut orders: Vec<(Vec<String>, Vec<u64>)> = Vec::new();
+        for (place, day) in (0u64..).zip(days) {
+            let who = |week: u64| users.get(usize::try_from((week * shifts + place) / each % people).ok()?);
+            let order: Vec<String> = (0..weeks).filter_map(who).cloned().collect();
+            match orders.iter_mut().find(|(known, _)| *known == order) {
+                Some((_, days)) => days.push(*day),
+                None => orders.push((order, vec![*day])),
+            }
+        }
+        let several = orders.len() > 1;
+        let numbered = (1..).zip(orders).map(|(number, (order, days))| {
+            let suffix = if several { format!(" ({number})") } else { String::new() };
+            self.build_layer(order, WEEK, &ShiftPattern::Weekly(days), &suffix)
+        });
+        Ok(numbered.collect())
+    }
+}
+
+fn common_divisor(a: u64, b: u64) -> u64 {
+    if b == 0 { a.max(1) } else { common_divisor(b, a % b) }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+    use serde_json::json;
+
+    use super::*;
+
+    /// A line for each layer: users, length of a turn in hours, and restrictions.
+    fn describe(
+        rule: &str,
+        (start, end): (&str, &str),
+        each: u64,
+        users: &str,
+    ) -> Result<Vec<String>, &'static str> {
+        let event = json!({
+            "name": "x", "effective_since": start, "recurrence": [rule],
+            "start_time": {"date_time": start}, "end_time": {"date_time": end},
+            "assignment_strategy": {"type": "rotating_member_assignment_strategy", "shifts_per_member": each},
+        });
+        let users: Vec<String> = users.chars().map(String::from).collect();
+        let found = layers(&event, &users, &Zone::named("Europe/Berlin").unwrap())?;
+        let line = |layer: Layer| {
+            let DurationValue::Seconds(turn) = layer.turn else { panic!("{layer:?}") };
+            let when = layer.restrictions.iter().map(|it| {
+                let DurationValue::Seconds(length) = it.duration else { panic!("{it:?}") };
+                let day = it.day.as_deref().map_or("day", |day| &day[..3]);
+                format!(" {day} {}+{}", &it.start[..5], length / HOUR)
+            });
+            format!("{} {}h{}", layer.users.concat(), turn / HOUR, when.collect::<String>())
+        };
+        Ok(found.into_iter().flatten().map(line).collect())
+    }
+
+    #[test]
+    fn rules_of_recurrence_become_layers() {
+        // A Monday; the clocks change on the Sunday in between.
+        let week = ("2026-03-23T09:00:00+01:00", "2026-03-30T09:00:00+02:00");
+        let office = ("2026-01-05T08:00:00Z", "2026-01-05T16:00:00Z");
+        let day = ("2026-01-05T08:00:00Z", "2026-01-06T08:00:00Z");
+        let night = ("2026-01-05T21:00:00Z", "2026-01-06T05:00:00Z");
+        let workdays = "RRULE:FREQ=WEEKLY;BYDAY=MO,TU,WE,TH,FR";
+        for (rule, shift, each, users, expected) in [
+            ("RRULE:FREQ=WEEKLY", week, 1, "abc", &["abc 168h"] as &[&str]),
+            ("FREQ=WEEKLY;BYDAY=MO", week, 2, "ab", &["ab 336h"]),
+            ("RRULE:FREQ=DAILY", day, 3, "ab", &["ab 72h"]),
+            ("RRULE:FREQ=WEEKLY;BYDAY=SU,MO,TU,WE,TH,FR,SA", day, 1, "ab", &["ab 24h"]),
+            ("RRULE:FREQ=HOURLY;INTERVAL=8", office, 1, "abc", &["abc 8h"]),
+            ("RRULE:FREQ=DAILY", night, 1, "ab", &["ab 24h day 22:00+8"]),
+            ("RRULE:FREQ=WEEKLY", office, 1, "ab", &["ab 168h mon 09:00+8"]),
+            (
+                workdays,
+                office,
+                1,
+                "a",
+                &["a 168h mon 09:00+8 tue 09:00+8 wed 09:00+8 thu 09:00+8 fri 09:00+8"],
+            ),
+            (
+                workdays,
+                office,
+                5,
+                "ab",
+                &["ab 168h mon 09:00+8 tue 09:00+8 wed 09:00+8 thu 09:00+8 fri 09:00+8"],
+            ),
+            // Monday, Wednesday and Friday belong to one user, and in the next week to the other.
+            (
+                workdays,
+                office,
+                1,
+                "ab",
+                &["ab 168h mon 09:00+8 wed 09:00+8 fri 09:00+8", "ba 168h tue 09:00+8 thu 09:00+8"],
+            ),
+        ] {
+            assert_eq!(
+                describe(rule, shift, each, users),
+                Ok(expected.iter().map(|it| (*it).to_owned()).collect()),
+                "{rule}"
+            );
+        }
+        for (rule, shift, why) in [
+            ("RRULE:FREQ=MONTHLY", week, "a month"),
+            ("RRULE:FREQ=WEEKLY;INTERVAL=2", week, "pauses"),
+            ("RRULE:FREQ=WEEKLY;COUNT=4", week, "more than"),
+            ("RRULE:FREQ=DAILY", week, "before the one before"),
+            ("RRULE:every now and then", week, "cannot be read"),
+        ] {
+            let found = describe(rule, shift, 1, "ab").unwrap_err();
+            assert!(found.contains(why), "{rule}: {found}");
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! The list of doors: one line for each door that a process has opened.
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+/// A process has opened a door. It only writes into journals of doors that it has registered here.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct DoorRegistration {
+    pub door: Uuid,
+    pub process: Uuid,
+    pub at: Timestamp,
+    /// Name of the process's machine.
+    pub node: String,
+}

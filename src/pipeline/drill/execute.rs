@@ -1,0 +1,315 @@
+//! Executes one drill, from its announcement to its report.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
+use pd_base::clock::within;
+use pd_domain::id::IncidentNumber;
+use pd_wire::rest::drill::Drill;
+
+use super::canary_results::{CanaryResults, Phase, check_results};
+use super::plan::Plan;
+use super::rules::{self, LATE, SystemHealth};
+use super::run::{DrillRequest, Task, alert_key};
+use super::{DrillHost, Guard};
+
+/// Maximum time between two safety checks.
+const CHECK_EVERY: Duration = Duration::from_millis(100);
+/// Canaries sent before the failure, and again after it.
+const SURROUNDING_CANARIES: u32 = 5;
+/// Timeout of the canaries before the failure: a pipeline that is already slow is left alone. E-mails are bundled for
+/// half a minute.
+const BASELINE_TIMEOUT: Duration = Duration::from_secs(60);
+/// Timeout of any other request to this process.
+const STEP_MAX: Duration = Duration::from_secs(30);
+/// How long to wait for canaries at the end: the late ones are known by then, and the rest is lost.
+const FINAL_TIMEOUT: Duration = Duration::from_secs(LATE.as_secs() + 30);
+/// Maximum attempts to resolve a canary.
+const RESOLVES_MAX: u32 = 8;
+
+enum End {
+    Planned,
+    /// By a user.
+    Stopped,
+    /// Because it endangered the delivery of pages.
+    Aborted(String),
+    /// Before the failure was injected.
+    Failed(String),
+}
+
+/// The result of an event that was sent.
+enum SendResult {
+    /// The number of a canary, and its answer.
+    Answered(u64, Result<(), String>),
+    /// A resolve was accepted or given up.
+    Resolved,
+}
+
+pub(super) struct RunningDrill<'a> {
+    task: &'a mut Task,
+    drill: Drill,
+    plan: Plan,
+    /// Health before the drill.
+    before: SystemHealth,
+    canaries: CanaryResults,
+    pending_sends: FuturesUnordered<BoxFuture<'static, SendResult>>,
+    /// When the next canary is due.
+    next_at: Duration,
+    stopped: bool,
+}
+
+impl<'a> RunningDrill<'a> {
+    pub(super) fn new(task: &'a mut Task, drill: Drill, plan: Plan, before: SystemHealth) -> Self {
+        let next_at = task.deps.clock.monotonic();
+        let (canaries, pending_sends) = (CanaryResults::default(), FuturesUnordered::new());
+        Self { task, drill, plan, before, canaries, pending_sends, next_at, stopped: false }
+    }
+
+    /// The drill must be on record already.
+    pub(super) async fn execute(mut self) {
+        let end = match self.announce().await {
+            Ok(()) => self.phases().await,
+            Err(reason) => End::Failed(reason),
+        };
+        self.end(end).await;
+    }
+
+    fn host(&self) -> Arc<dyn DrillHost> {
+        Arc::clone(&self.task.deps.host)
+    }
+
+    fn now(&self) -> Duration {
+        self.task.deps.clock.monotonic()
+    }
+
+    /// Opens the incident that announces the drill: nothing is injected before everybody can see it.
+    async fn announce(&mut self) -> Result<(), String> {
+        let (host, clock) = (self.host(), Arc::clone(&self.task.deps.clock));
+        let key = alert_key(&self.drill.id);
+        let (kind, node, does, secs) =
+            (&self.drill.kind, &self.drill.node, &self.drill.does, self.drill.seconds);
+        let summary = format!("drill {kind} on {node}: {does}, for {secs} s");
+        let announce = async {
+            host.prepare(self.plan.effect.channel()).await?;
+            host.send(&key, Some(&summary)).await?;
+            loop {
+                if let Some(number) = host.canary_status(&key, None).incident {
+                    return Ok::<_, String>(number);
+                }
+                host.wait_for_change(CHECK_EVERY).await;
+            }
+        };
+        let number = within(&*clock, STEP_MAX, announce)
+            .await
+            .unwrap_or_else(|| Err("this process did not open its incident in time".to_owned()))?;
+        self.drill.incident_number = Some(number.0);
+        self.note("announced: canaries are sent before, during and after").await;
+        Ok(())
+    }
+
+    async fn phases(&mut self) -> End {
+        let beside = self.plan.canary_interval() * SURROUNDING_CANARIES;
+        self.enter(Phase::Before).await;
+        if let Some(end) = self.send_canaries(Phase::Before, beside, None).await {
+            return end;
+        }
+        if let Some(end) = self.settle(BASELINE_TIMEOUT).await {
+            return end;
+        }
+        if self.canaries.waiting() > 0
+            || check_results(&[&self.canaries.figures(Phase::Before, self.now(), false)]).is_err()
+        {
+            return End::Failed("canaries were not delivered before the failure was injected".to_owned());
+        }
+        let first = self.canaries.figures(Phase::Before, self.now(), false);
+        if first.refused * 2 > first.sent {
+            return End::Failed("canaries were refused before the failure was injected".to_owned());
+        }
+        let ended = self.during().await;
+        self.enter(Phase::After).await;
+        let after = self.send_canaries(Phase::After, beside, None).await;
+        let settled = self.settle(FINAL_TIMEOUT).await;
+        ended.or(after).or(settled).unwrap_or(End::Planned)
+    }
+
+    async fn during(&mut self) -> Option<End> {
+        self.drill.on_at = Some(self.task.deps.clock.now().to_iso_millis());
+        self.enter(Phase::During).await;
+        self.note(&format!("begins now: {}", self.drill.does)).await;
+        let guard = self.host().inject(&self.plan.effect);
+        let ended = self.send_canaries(Phase::During, self.plan.duration, Some(guard)).await;
+        // The clock is right again from here on.
+        self.drill.off_at = Some(self.task.deps.clock.now().to_iso_millis());
+        let why = match &ended {
+            Some(End::Aborted(reason)) => format!("aborted: {reason}"),
+            Some(End::Stopped) => "stopped by hand".to_owned(),
+            _ => "ended as planned".to_owned(),
+        };
+        self.note(&format!("{why}; the failure was removed")).await;
+        ended
+    }
+
+    async fn enter(&mut self, phase: Phase) {
+        self.drill.phase = phase.name().to_owned();
+        self.next_at = self.now();
+        if let Err(error) = self.task.record(&self.drill).await {
+            tracing::warn!(%error, "cannot update the record of a drill");
+        }
+    }
+
+    /// Sends canaries for the time `lasts`, and drops `made` at the end. Returns why it ended early, if it did.
+    async fn send_canaries(&mut self, phase: Phase, lasts: Duration, made: Option<Guard>) -> Option<End> {
+        let until = self.now() + lasts;
+        let dangerous = made.is_some();
+        while self.now() < until {
+            if self.now() >= self.next_at {
+                self.send(phase);
+                self.next_at += self.plan.canary_interval();
+            }
+            self.step(until.min(self.next_at)).await;
+            if phase != Phase::After && std::mem::take(&mut self.stopped) {
+                return Some(End::Stopped);
+            }
+            if dangerous {
+                let (facts, progress) = (self.host().health(), self.canaries.progress(self.now()));
+                if let Some(reason) = rules::abort_reason(&self.plan.effect, &self.before, &facts, &progress)
+                {
+                    tracing::error!(drill = self.drill.id, reason, "drill aborted");
+                    return Some(End::Aborted(reason));
+                }
+            }
+        }
+        None
+    }
+
+    /// Waits until all canaries are settled, up to `limit`.
+    async fn settle(&mut self, limit: Duration) -> Option<End> {
+        let until = self.now() + limit;
+        while !self.canaries.is_settled() && self.now() < until {
+            self.step(until).await;
+        }
+        std::mem::take(&mut self.stopped).then_some(End::Stopped)
+    }
+
+    /// Waits for the next change, at most until `until`, and processes it.
+    async fn step(&mut self, until: Duration) {
+        let limit = until.saturating_sub(self.now()).min(CHECK_EVERY);
+        let host = self.host();
+        let changed = pin!(host.wait_for_change(limit));
+        tokio::select! {
+            biased;
+            Some(came) = self.pending_sends.next() => self.handle_result(came),
+            Some(order) = self.task.requests.recv() => self.order(order),
+            () = changed => {}
+        }
+        let (host, key) = (self.host(), alert_key(&self.drill.id));
+        let status =
+            |n: u64, number: Option<IncidentNumber>| host.canary_status(&format!("{key}/{n}"), number);
+        let reached = self.canaries.update(self.now(), status);
+        for n in reached {
+            self.resolve(format!("{key}/{n}"));
+        }
+        self.figures(false);
+        self.task.publish(&self.drill);
+    }
+
+    fn order(&mut self, order: DrillRequest) {
+        match order {
+            DrillRequest::Stop(id, reply) if id == self.drill.id => {
+                self.stopped = true;
+                _ = reply.send(Ok(self.drill.clone()));
+            }
+            other => self.task.answer(other),
+        }
+    }
+
+    fn handle_result(&mut self, came: SendResult) {
+        if let SendResult::Answered(n, answer) = came {
+            if let Err(reason) = &answer {
+                tracing::warn!(drill = self.drill.id, canary = n, reason, "a canary was not accepted");
+            }
+            self.canaries.answered(n, answer.is_ok(), self.now());
+        }
+    }
+
+    fn send(&mut self, phase: Phase) {
+        let n = self.canaries.sent(phase, self.now());
+        let (host, key) = (self.host(), format!("{}/{n}", alert_key(&self.drill.id)));
+        let summary = format!("canary {n} of the drill {}", self.drill.kind);
+        self.pending_sends
+            .push(Box::pin(async move { SendResult::Answered(n, host.send(&key, Some(&summary)).await) }));
+    }
+
+    /// Resolves a canary that was delivered, so that it bothers nobody for longer than necessary.
+    fn resolve(&self, key: String) {
+        let (host, clock) = (self.host(), Arc::clone(&self.task.deps.clock));
+        self.pending_sends.push(Box::pin(async move {
+            for _ in 0..RESOLVES_MAX {
+                if host.send(&key, None).await.is_ok() {
+                    break;
+                }
+                clock.sleep(Duration::from_secs(2)).await;
+            }
+            SendResult::Resolved
+        }));
+    }
+
+    /// Adds a note to the announcement's timeline.
+    fn note(&self, text: &str) -> BoxFuture<'static, ()> {
+        let (host, clock) = (self.host(), Arc::clone(&self.task.deps.clock));
+        let (number, text) = (self.drill.incident_number, text.to_owned());
+        Box::pin(async move {
+            let Some(number) = number else { return };
+            let noted = within(&*clock, STEP_MAX, host.note(IncidentNumber(number), &text)).await;
+            if let Some(Err(reason)) = noted {
+                tracing::warn!(reason, "a note about a drill was not written");
+            }
+        })
+    }
+
+    fn figures(&mut self, over: bool) {
+        let now = self.now();
+        let of = |phase| self.canaries.figures(phase, now, over);
+        (self.drill.before, self.drill.during, self.drill.after) =
+            (of(Phase::Before), of(Phase::During), of(Phase::After));
+    }
+
+    async fn end(mut self, end: End) {
+        self.figures(true);
+        let figures = check_results(&[&self.drill.before, &self.drill.during, &self.drill.after]);
+        let (name, reason) = match (end, figures) {
+            (End::Failed(reason), _) | (End::Planned, Err(reason)) => ("failed", Some(reason)),
+            (End::Aborted(reason), figures) => {
+                let found = figures.err().map_or(String::new(), |found| format!("; {found}"));
+                ("aborted", Some(format!("{reason}{found}")))
+            }
+            (End::Stopped, figures) => ("stopped", figures.err()),
+            (End::Planned, Ok(())) => ("passed", None),
+        };
+        (self.drill.verdict, self.drill.reason) = (Some(name.to_owned()), reason.clone());
+        let said = reason.map_or(String::new(), |reason| format!(": {reason}"));
+        self.note(&format!("{name}{said}")).await;
+        for key in self.host().open_alerts(&alert_key(&self.drill.id)) {
+            self.resolve(key);
+        }
+        let clock = Arc::clone(&self.task.deps.clock);
+        let (host, key) = (self.host(), alert_key(&self.drill.id));
+        let resolved = async {
+            while self.pending_sends.next().await.is_some() {}
+            // Wait until this is visible: the next drill is refused while this one is announced.
+            while !host.open_alerts(&key).is_empty() {
+                host.wait_for_change(CHECK_EVERY).await;
+            }
+        };
+        within(&*clock, STEP_MAX, resolved).await;
+        self.drill.phase = "ended".to_owned();
+        self.drill.ended_at = Some(clock.now().to_iso_millis());
+        if let Err(error) = self.task.record(&self.drill).await {
+            tracing::error!(%error, "the report of the drill cannot be written");
+        }
+        tracing::warn!(drill = self.drill.id, verdict = name, "drill ended");
+    }
+}

@@ -1,0 +1,234 @@
+//! When a drill is refused or aborted: the delivery of pages comes before what a drill could show. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use pd_domain::user::Channel;
+
+use super::plan::{InjectedFault, Plan};
+
+/// Pending work that is older than this aborts a drill.
+pub const UNDONE_MAX: Duration = Duration::from_secs(60);
+/// So does an accepted canary that has reached nobody for this long. After [`LATE`] it would be late.
+pub const WAITING_MAX: Duration = Duration::from_secs(120);
+/// A page is late if it comes this long after its event was accepted.
+pub const LATE: Duration = Duration::from_secs(300);
+/// Maximum stall of the stages while no other process can take over.
+pub const ALONE_MAX: Duration = Duration::from_secs(30);
+/// After this many refused canaries in a row the door counts as closed.
+pub const REFUSED_MAX: u64 = 10;
+
+/// Health of a process and its stores.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct SystemHealth {
+    pub cluster: bool,
+    /// Number of other processes of the installation that are known to be healthy.
+    pub healthy_peers: usize,
+    /// Age of the oldest pending work.
+    pub backlog_age: Duration,
+    /// Why the process is unhealthy: it is not ready, or a store accepts no appends.
+    pub failing: Option<String>,
+    /// Number of further store nodes that may fail before a store stops, as this process sees it; the minimum over its
+    /// stores; negative: one has stopped.
+    pub margin: Option<i64>,
+    /// The datacenters of its stores, and what the margin would be without the nodes of each.
+    pub datacenters: BTreeMap<String, Option<i64>>,
+    /// The datacenter that this process prefers.
+    pub preferred: Option<String>,
+    /// The channels that this process can send by.
+    pub channels: BTreeSet<Channel>,
+    /// A drill that another process has announced.
+    pub other_drill: Option<String>,
+}
+
+/// Why the drill may not start; `None`: it may.
+pub fn refusal_reason(plan: &Plan, facts: &SystemHealth) -> Option<String> {
+    if let Some(reason) = &facts.failing {
+        return Some(format!("this process is unhealthy: {reason}"));
+    }
+    if let Some(drill) = &facts.other_drill {
+        return Some(format!("another process runs a drill: {drill}"));
+    }
+    if facts.backlog_age > UNDONE_MAX / 2 {
+        return Some(format!("work is overdue already: the oldest is {} s old", facts.backlog_age.as_secs()));
+    }
+    if facts.cluster
+        && let Some(reason) = margin_problem(&plan.effect, facts)
+    {
+        return Some(reason);
+    }
+    if plan.effect == InjectedFault::Node && facts.healthy_peers == 0 && plan.duration > ALONE_MAX {
+        let (max, asked) = (ALONE_MAX.as_secs(), plan.duration.as_secs());
+        return Some(format!(
+            "no other process could take over: while this one is alone its stages may stall for {max} s, and \
+             not for {asked} s"
+        ));
+    }
+    None
+}
+
+fn margin_problem(effect: &InjectedFault, facts: &SystemHealth) -> Option<String> {
+    let Some(margin) = facts.margin else {
+        return Some("the number of store nodes that may fail is not known: run `pd store check`".to_owned());
+    };
+    if let InjectedFault::Datacenter(name) = effect {
+        let left = facts.datacenters.get(name).copied().flatten();
+        return match left {
+            Some(left) if left >= 0 => None,
+            Some(_) => Some(format!("without the nodes of {name} the store would have no majority")),
+            None => Some(format!("what the store could do without {name} is not known")),
+        };
+    }
+    (margin < 1).then(|| "the store has no margin: it stops if one more of its nodes fails".to_owned())
+}
+
+/// Progress of a drill's canaries.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct CanaryProgress {
+    /// How long the oldest accepted canary has been waiting.
+    pub waiting: Duration,
+    /// Number of canaries that were refused in a row until now.
+    pub refused_in_a_row: u64,
+}
+
+/// Why the drill must be aborted; `None`: it may continue. `before` is the health when it started.
+pub fn abort_reason(
+    effect: &InjectedFault,
+    before: &SystemHealth,
+    now: &SystemHealth,
+    progress: &CanaryProgress,
+) -> Option<String> {
+    if now.backlog_age > UNDONE_MAX {
+        return Some(format!("the oldest undone work is {} s old", now.backlog_age.as_secs()));
+    }
+    if progress.waiting > WAITING_MAX {
+        return Some(format!(
+            "a canary was accepted {} s ago and has reached nobody",
+            progress.waiting.as_secs()
+        ));
+    }
+    if progress.refused_in_a_row >= REFUSED_MAX {
+        return Some(format!("{REFUSED_MAX} canaries were refused one after the other"));
+    }
+    let expected = if let InjectedFault::Datacenter(name) = effect {
+        before.datacenters.get(name).copied().flatten()
+    } else {
+        before.margin
+    };
+    match (expected, now.margin) {
+        (Some(expected), Some(margin)) if margin < expected => {
+            Some(format!("the store's margin fell to {margin}, and was to be {expected}"))
+        }
+        (Some(_), None) => Some("the store's margin is not known any more".to_owned()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn five_nodes() -> SystemHealth {
+        SystemHealth {
+            cluster: true,
+            healthy_peers: 2,
+            margin: Some(2),
+            datacenters: [("dc1".to_owned(), Some(0)), ("dc3".to_owned(), Some(1))].into(),
+            ..SystemHealth::default()
+        }
+    }
+
+    #[test]
+    fn it_is_refused_where_the_promise_would_hang_by_a_thread() {
+        let check =
+            |effect: InjectedFault, secs: u64, change: fn(&mut SystemHealth), refused: Option<&str>| {
+                let mut facts = five_nodes();
+                change(&mut facts);
+                let plan = Plan { effect: effect.clone(), duration: Duration::from_secs(secs) };
+                let said = refusal_reason(&plan, &facts);
+                match refused {
+                    None => assert_eq!(said, None, "{effect:?}"),
+                    Some(part) => {
+                        assert!(said.as_ref().is_some_and(|it| it.contains(part)), "{effect:?}: {said:?}")
+                    }
+                }
+            };
+        let dc = |name: &str| InjectedFault::Datacenter(name.to_owned());
+        let same = |_: &mut SystemHealth| {};
+        check(dc("dc1"), 300, same, None);
+        check(dc("dc3"), 300, same, None);
+        check(dc("dc1"), 300, |f| _ = f.datacenters.insert("dc1".to_owned(), Some(-1)), Some("no majority"));
+        check(dc("dc1"), 300, |f| f.datacenters.clear(), Some("not known"));
+        check(dc("dc1"), 300, |f| f.margin = None, Some("not known"));
+        check(InjectedFault::SlowStore(LATE), 300, same, None);
+        check(InjectedFault::SlowStore(LATE), 300, |f| f.margin = Some(1), None);
+        check(InjectedFault::SlowStore(LATE), 300, |f| f.margin = Some(0), Some("no margin"));
+        check(InjectedFault::Clock(1), 300, |f| f.margin = None, Some("not known"));
+        check(InjectedFault::Clock(1), 300, |f| (f.cluster, f.margin) = (false, None), None);
+        check(InjectedFault::Node, 300, same, None);
+        check(InjectedFault::Node, 300, |f| f.healthy_peers = 0, Some("no other process"));
+        check(InjectedFault::Node, 30, |f| f.healthy_peers = 0, None);
+        check(InjectedFault::Node, 31, |f| f.healthy_peers = 0, Some("no other process"));
+        check(
+            InjectedFault::DuplicateInput,
+            5,
+            |f| f.failing = Some("disk full".to_owned()),
+            Some("disk full"),
+        );
+        check(
+            InjectedFault::DuplicateInput,
+            5,
+            |f| f.other_drill = Some("clock on b".to_owned()),
+            Some("clock on b"),
+        );
+        check(InjectedFault::DuplicateInput, 5, |f| f.backlog_age = Duration::from_secs(30), None);
+        check(
+            InjectedFault::DuplicateInput,
+            5,
+            |f| f.backlog_age = Duration::from_secs(31),
+            Some("overdue already"),
+        );
+    }
+
+    #[test]
+    fn it_is_aborted_when_more_fails_than_was_meant_to() {
+        let check = |effect: &InjectedFault,
+                     change: fn(&mut SystemHealth, &mut CanaryProgress),
+                     aborted: Option<&str>| {
+            let (before, mut now, mut progress) = (five_nodes(), five_nodes(), CanaryProgress::default());
+            if let InjectedFault::Datacenter(name) = effect {
+                now.margin = before.datacenters[name];
+            }
+            change(&mut now, &mut progress);
+            let said = abort_reason(effect, &before, &now, &progress);
+            match aborted {
+                None => assert_eq!(said, None, "{effect:?}"),
+                Some(part) => {
+                    assert!(said.as_ref().is_some_and(|it| it.contains(part)), "{effect:?}: {said:?}")
+                }
+            }
+        };
+        let gone = InjectedFault::Datacenter("dc1".to_owned());
+        check(&gone, |_, _| {}, None);
+        check(&gone, |now, _| now.margin = Some(-1), Some("fell to -1"));
+        check(&gone, |now, _| now.margin = None, Some("not known"));
+        check(&InjectedFault::Node, |_, _| {}, None);
+        check(&InjectedFault::Node, |now, _| now.margin = Some(1), Some("fell to 1"));
+        check(&InjectedFault::Node, |now, _| now.backlog_age = UNDONE_MAX, None);
+        check(
+            &InjectedFault::Node,
+            |now, _| now.backlog_age = UNDONE_MAX + LATE,
+            Some("undone work is 360 s old"),
+        );
+        check(&InjectedFault::Node, |_, seen| seen.waiting = WAITING_MAX, None);
+        check(&InjectedFault::Node, |_, seen| seen.waiting = Duration::from_secs(121), Some("121 s ago"));
+        check(&InjectedFault::Node, |_, seen| seen.refused_in_a_row = 9, None);
+        check(&InjectedFault::Node, |_, seen| seen.refused_in_a_row = 10, Some("10 canaries were refused"));
+    }
+
+    #[test]
+    fn a_file_has_no_margin_to_lose() {
+        let alone = SystemHealth::default();
+        assert_eq!(abort_reason(&InjectedFault::Node, &alone, &alone, &CanaryProgress::default()), None);
+    }
+}

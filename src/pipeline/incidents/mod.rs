@@ -1,0 +1,126 @@
+//! The incidents stage: turns events, commands and the outcomes of pages into incidents.
+//!
+//! The rules are in [`pd_domain::incidents`]; this module gives them their inputs, in order.
+
+mod read;
+
+use std::sync::Arc;
+
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use pd_domain::event::EventAddress;
+use pd_domain::incidents::decide::decide;
+use pd_domain::incidents::evolve::evolve;
+use pd_domain::incidents::fact::Fact;
+use pd_domain::incidents::input::{Input, Poison};
+use pd_domain::incidents::snapshot::{self, Record};
+use pd_domain::incidents::state::State;
+use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
+use uuid::Uuid;
+
+use crate::stage::{Error, InputPosition, Lanes, SourceInput, Stage, WakeReason, Wakeup};
+
+#[derive(Debug)]
+pub struct Incidents {
+    /// Wakes the notify stage.
+    notify_wakeup: Wakeup,
+}
+
+impl Incidents {
+    /// `notify` wakes the notify stage whenever there is something new for it.
+    pub fn new(notify: Wakeup) -> Self {
+        Self { notify_wakeup: notify }
+    }
+}
+
+impl Stage for Incidents {
+    type State = State;
+    type Fact = Fact;
+    type Input = Input;
+    type Record = Record;
+
+    fn decide(state: &State, batch: &[Input], now: Timestamp) -> (Vec<Fact>, State) {
+        let decision = decide(state, batch, now);
+        (decision.facts, decision.state)
+    }
+
+    fn evolve(state: &mut State, fact: &Fact) {
+        evolve(state, fact);
+    }
+
+    fn next_due(&self, state: &State) -> Option<Timestamp> {
+        state.next_due()
+    }
+
+    fn records(state: &State) -> Box<dyn Iterator<Item = Record> + Send + '_> {
+        Box::new(snapshot::records(state))
+    }
+
+    fn restore(records: &mut dyn Iterator<Item = Record>) -> State {
+        snapshot::restore(records)
+    }
+
+    fn journal(&self) -> JournalName {
+        JournalName::incidents()
+    }
+
+    /// The list of doors, their commands, the outcomes of pages, and their events.
+    fn sources(&self, state: &State) -> Vec<JournalName> {
+        let of_doors = |log: fn(Uuid) -> JournalName| state.doors.keys().map(move |door| log(*door));
+        std::iter::once(JournalName::door_index())
+            .chain(of_doors(JournalName::door_commands))
+            .chain(std::iter::once(JournalName::notify()))
+            .chain(of_doors(JournalName::door_events))
+            .collect()
+    }
+
+    fn goes_first(&self, log: &JournalName) -> bool {
+        log.door().is_none_or(|(_, kind)| kind == DoorJournal::Commands)
+    }
+
+    fn read(&self, log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
+        read::read_inputs(log, seq, entry)
+    }
+
+    fn quarantine(&self, place: &InputPosition, input: &Input, reason: Arc<str>) -> Option<Input> {
+        let door = place.journal.door().map_or(Uuid::nil(), |(door, _)| door);
+        let address = EventAddress { door, seq: place.seq.0, index: place.index };
+        let (command, routing_key) = match input {
+            Input::Event(event) => (None, Some(event.routing_key)),
+            Input::Command(command) => (Some(command.id), None),
+            Input::Poison(poison) => (poison.command_id, poison.routing_key),
+            Input::Ping(_)
+            | Input::Change(_)
+            | Input::Notify(_)
+            | Input::DoorRegistered { .. }
+            | Input::DoorDrained { .. }
+            | Input::Archived { .. }
+            | Input::Restored => (None, None),
+        };
+        Some(Input::Poison(Poison { address, command_id: command, routing_key, reason }))
+    }
+
+    /// A door is finished when both its journals are.
+    fn drained(&self, state: &State, closed: &[JournalName]) -> Vec<Input> {
+        state
+            .doors
+            .keys()
+            .filter(|door| {
+                let events = closed.contains(&JournalName::door_events(**door));
+                (events || mutants::is(Mutant::GivenUpHalfDrained))
+                    && closed.contains(&JournalName::door_commands(**door))
+            })
+            .map(|door| Input::DoorDrained { door: *door })
+            .collect()
+    }
+
+    fn extra_inputs(&mut self, _: &State, _: &Lanes) -> Vec<Input> {
+        Vec::new()
+    }
+
+    fn on_appended(&mut self, facts: &[Fact], _: &Arc<State>) {
+        if !facts.is_empty() {
+            self.notify_wakeup.wake(WakeReason::OtherStage);
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! Converts entries of journals into inputs of the incidents stage.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use pd_base::encoding::{self, truncate_middle};
+use pd_domain::change_event::IncomingChange;
+use pd_domain::command::Command;
+use pd_domain::event::{Event, EventAddress, RawBody, ellipsis};
+use pd_domain::heartbeat::{DETAIL_CHARS_MAX, Ping};
+use pd_domain::incidents::input::{Input, Poison};
+use pd_domain::notify;
+use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
+use uuid::Uuid;
+
+use crate::door::{self, DoorRegistration, Record};
+use crate::stage::{Error, SourceInput, filter_facts};
+
+pub(super) fn read_inputs(
+    log: &JournalName,
+    seq: Seq,
+    entry: &Entry,
+) -> Result<Vec<SourceInput<Input>>, Error> {
+    if *log == JournalName::notify() {
+        return outcomes(log, seq, entry);
+    }
+    if entry.format != door::FORMAT {
+        let reason = format!("its format is {}, and this release reads {}", entry.format, door::FORMAT);
+        return Err(Error::Unreadable { log: log.clone(), seq, reason });
+    }
+    match log.door() {
+        Some((door, DoorJournal::Events)) => Ok(events(door, seq, entry)),
+        Some((door, DoorJournal::Commands)) => Ok(commands(door, seq, entry)),
+        None => registrations(log, seq, entry),
+    }
+}
+
+/// The notify stage's facts that concern incidents; its others are about providers.
+fn outcomes(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
+    let facts = filter_facts::<notify::Fact, _>(log, seq, entry, notify::FactName::concerns_incidents)?;
+    let arrival = |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Notify) };
+    Ok(facts.into_iter().map(arrival).collect())
+}
+
+fn registrations(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
+    door::lines(&entry.body)
+        .map(|line| match serde_json::from_slice::<DoorRegistration>(line) {
+            Ok(DoorRegistration { door, process, at, .. }) => {
+                Ok(SourceInput { accepted_at: at, input: Some(Input::DoorRegistered { door, process, at }) })
+            }
+            Err(error) => Err(Error::Unreadable { log: log.clone(), seq, reason: error.to_string() }),
+        })
+        .collect()
+}
+
+fn commands(door: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
+    (0..)
+        .zip(door::lines(&entry.body))
+        .map(|(index, line)| match serde_json::from_slice::<Command>(line) {
+            Ok(command) => SourceInput {
+                accepted_at: command.accepted_at,
+                input: Some(Input::Command(Box::new(command))),
+            },
+            Err(error) => {
+                let id = serde_json::from_slice::<CommandId>(line).map(|command| command.id).ok();
+                let address = EventAddress { door, seq: seq.0, index };
+                let reason = Arc::from(format!("the command cannot be read: {error}"));
+                let command = Some(id.unwrap_or(Uuid::nil()));
+                let poison = Poison { address, command_id: command, routing_key: None, reason };
+                SourceInput { accepted_at: entry.at, input: Some(Input::Poison(poison)) }
+            }
+        })
+        .collect()
+}
+
+/// The part of a command that is needed to answer its sender.
+#[derive(serde::Deserialize)]
+struct CommandId {
+    id: Uuid,
+}
+
+fn events(door: Uuid, seq: Seq, entry: &Entry) -> Vec<SourceInput<Input>> {
+    (0..)
+        .zip(door::records(&entry.body))
+        .map(|(index, record)| {
+            let address = EventAddress { door, seq: seq.0, index };
+            match record {
+                Ok(record) => {
+                    let accepted_at = record.head.at;
+                    let other = ping(address, &record).or_else(|| change(&record));
+                    let input = other.unwrap_or_else(|| event(address, record, &entry.body));
+                    SourceInput { accepted_at, input: Some(input) }
+                }
+                Err(damage) => {
+                    let poison =
+                        Poison { address, command_id: None, routing_key: None, reason: Arc::from(damage) };
+                    SourceInput { accepted_at: entry.at, input: Some(Input::Poison(poison)) }
+                }
+            }
+        })
+        .collect()
+}
+
+/// A heartbeat's ping, if it is one.
+fn ping(address: EventAddress, record: &Record<'_>) -> Option<Input> {
+    let head = &record.head;
+    let said = head.ping.as_ref()?;
+    // The content of a JSON string counts.
+    let given = encoding::decode(record.body, None).text;
+    let text = serde_json::from_str::<String>(&given).unwrap_or_else(|_| given.into_owned());
+    let detail = Some(text.trim()).filter(|text| !text.is_empty());
+    Some(Input::Ping(Ping {
+        address,
+        at: said.made_at.map_or(head.at, |at| at.min(head.at)),
+        key: head.routing_key?,
+        kind: said.kind,
+        // The cause is often at the end.
+        detail: detail.map(|text| ellipsis(&truncate_middle(text, DETAIL_CHARS_MAX), DETAIL_CHARS_MAX)),
+    }))
+}
+
+/// A change event, if it is one.
+fn change(Record { head, body }: &Record<'_>) -> Option<Input> {
+    Some(Input::Change(Box::new(IncomingChange {
+        routing_key: head.routing_key.filter(|_| head.is_change)?,
+        id: head.sent_as.unwrap_or(head.id),
+        accepted_at: head.at,
+        report: serde_json::from_slice(body).ok()?,
+    })))
+}
+
+fn event(address: EventAddress, record: Record<'_>, entry: &Bytes) -> Input {
+    let head = record.head;
+    let poison = |routing_key, reason: String| {
+        Input::Poison(Poison { address, command_id: None, routing_key, reason: Arc::from(reason) })
+    };
+    let (parsed, anew) = match door::read(record.body, None, head.routing_key.is_some()) {
+        Ok(read) => read,
+        // The door checked it by the same rules, so another release accepted it.
+        Err(error) => return poison(head.routing_key, format!("the event cannot be read: {error}")),
+    };
+    let Some(routing_key) = parsed.routing_key.or(head.routing_key) else {
+        return poison(None, "the event has no routing key".to_owned());
+    };
+    let Some(dedup_key) = parsed.dedup_key.or(head.dedup_key) else {
+        return poison(Some(routing_key), "the event has no dedup key".to_owned());
+    };
+    Input::Event(Event {
+        address,
+        accepted_at: head.at,
+        sent_as: head.sent_as,
+        routing_key,
+        action: parsed.action,
+        dedup_key,
+        digest: parsed.excerpt,
+        assumptions: parsed.assumed,
+        directions: head.directions,
+        body: RawBody(anew.unwrap_or_else(|| entry.slice_ref(record.body))),
+    })
+}

@@ -1,0 +1,74 @@
+//! Commands: stored, then decided by the incidents stage, then answered.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::within;
+use pd_domain::command::{Actor, Command, CommandResult, Operation};
+use pd_domain::incidents::state::State;
+use tokio::sync::watch;
+use uuid::Uuid;
+
+use super::{Admission, Deps, IngestError, Writer};
+
+/// How long to wait for the result of a command.
+const RESULT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long a command may wait for its append.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Submits commands through this process's door.
+#[derive(Clone)]
+pub struct CommandIntake {
+    deps: Deps,
+    writer: Writer,
+    admission: Admission,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum SubmitError {
+    #[error(transparent)]
+    Refused(#[from] IngestError),
+    /// It was accepted and will be decided, but not within the time that we wait.
+    #[error("the command was accepted as {id} but has not been decided yet; it will take effect later")]
+    Pending { id: Uuid },
+}
+
+impl CommandIntake {
+    /// Seconds after which a refused client should retry.
+    pub fn retry_after(&self) -> u64 {
+        self.admission.retry_after(self.deps.ids.random())
+    }
+
+    pub fn new(deps: Deps, writer: Writer, admission: Admission) -> Self {
+        Self { deps, writer, admission }
+    }
+
+    /// Submits a command and waits for its result. By then, this process's state includes it.
+    pub async fn submit(
+        &self,
+        actor: Actor,
+        idempotency_key: Option<Arc<str>>,
+        ask: Operation,
+    ) -> Result<CommandResult, SubmitError> {
+        let now = self.deps.clock.now();
+        let id = self.deps.ids.uuid(now);
+        let command = Command { id, actor, accepted_at: now, idempotency_key, operation: ask };
+        let mut record = serde_json::to_vec(&command).expect("commands have string keys");
+        record.push(b'\n');
+        let permit = self.admission.enter(None, record.len()).ok_or(IngestError::Overloaded)?;
+        self.writer.write(None, record, WRITE_TIMEOUT).await?;
+        drop(permit);
+        let mut state = self.deps.state.clone();
+        within(&*self.deps.clock, RESULT_TIMEOUT, wait_for_result(&mut state, id))
+            .await
+            .flatten()
+            .ok_or(SubmitError::Pending { id })
+    }
+}
+
+/// Waits until the state contains the result; `None` if there will be no newer state.
+async fn wait_for_result(state: &mut watch::Receiver<Arc<State>>, id: Uuid) -> Option<CommandResult> {
+    let state = state.wait_for(|state| state.command_results.contains_key(&id)).await.ok()?;
+    state.command_results.get(&id).cloned()
+}

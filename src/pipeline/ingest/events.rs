@@ -1,0 +1,318 @@
+//! Accepts an event from any source: checks, admits and stores it.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use bytes::Bytes;
+use pd_domain::event::DedupKey;
+use pd_domain::incidents::state::State;
+use pd_domain::service::RoutingKey;
+use pd_wire::event::EventResponse;
+use sha2::{Digest as _, Sha256};
+use tokio::sync::watch;
+use uuid::Uuid;
+
+use super::arrivals::{Arrivals, Origin, Stored, VIA_EVENTS};
+use super::{Admission, Deps, IngestError, Limits, Writer, Written};
+use crate::door::{self, EventError, Head, ParsedEvent};
+
+#[derive(Clone)]
+pub struct EventIntake {
+    pub(super) deps: Deps,
+    pub(super) writer: Writer,
+    pub(super) admission: Admission,
+    pub(super) limits: Limits,
+    pub(super) arrivals: Arc<Arrivals>,
+    /// Set by a drill: store every event twice, like a sender that repeats itself.
+    twice: watch::Receiver<bool>,
+}
+
+#[derive(Clone, Debug)]
+pub struct IncomingEvent {
+    pub body: Bytes,
+    /// The routing key, if it is given outside of the body.
+    pub routing_key: Option<RoutingKey>,
+    /// The encoding that the sender declares.
+    pub charset: Option<String>,
+    /// The sender's idempotency key, the same on all attempts.
+    pub idempotency_key: Option<String>,
+}
+
+/// Why an event will never be accepted, as a response.
+#[derive(Clone, PartialEq, Debug)]
+pub struct InvalidEvent {
+    pub(super) status: StatusCode,
+    pub(super) answer: EventResponse,
+}
+
+impl InvalidEvent {
+    pub(super) fn new(status: StatusCode, answer: EventResponse) -> Self {
+        Self { status, answer }
+    }
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub enum RejectReason {
+    Invalid(InvalidEvent),
+    /// It may be accepted later.
+    Later(IngestError),
+}
+
+impl RejectReason {
+    pub fn invalid(status: StatusCode, error: impl Into<String>) -> Self {
+        InvalidEvent::new(status, EventResponse::invalid(vec![error.into()])).into()
+    }
+
+    /// It may be accepted later.
+    pub fn unavailable(error: impl Into<String>) -> Self {
+        IngestError::Store(error.into()).into()
+    }
+
+    /// For senders that retry only after an error of the server.
+    pub fn status(&self) -> StatusCode {
+        match self {
+            Self::Invalid(invalid) => invalid.status,
+            Self::Later(_) => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+
+    /// The reasons, for people.
+    pub fn text(&self) -> String {
+        match self {
+            Self::Invalid(invalid) => invalid.answer.errors.join("; "),
+            Self::Later(error) => error.to_string(),
+        }
+    }
+}
+
+impl From<IngestError> for RejectReason {
+    fn from(refused: IngestError) -> Self {
+        Self::Later(refused)
+    }
+}
+
+impl From<InvalidEvent> for RejectReason {
+    fn from(invalid: InvalidEvent) -> Self {
+        Self::Invalid(invalid)
+    }
+}
+
+impl EventIntake {
+    pub fn new(deps: Deps, writer: Writer, admission: Admission, limits: Limits) -> Self {
+        Self { deps, writer, admission, limits, arrivals: Arc::default(), twice: watch::channel(false).1 }
+    }
+
+    /// Stores every event twice while `twice` is true.
+    #[must_use]
+    pub fn storing_twice(self, twice: watch::Receiver<bool>) -> Self {
+        Self { twice, ..self }
+    }
+
+    /// Fails with the reason if no events are accepted at present.
+    pub(super) fn check_open(&self) -> Result<(), IngestError> {
+        match self.deps.closed.borrow().as_ref() {
+            Some(reason) => Err(IngestError::Store(reason.clone())),
+            None => Ok(()),
+        }
+    }
+
+    /// Stores the event, and returns its dedup key.
+    pub async fn accept(&self, event: &IncomingEvent) -> Result<String, RejectReason> {
+        self.accept_via(VIA_EVENTS, event).await.inspect_err(|refusal| {
+            let key = event.routing_key.or_else(|| guess_routing_key(&event.body));
+            self.refused(Origin { via: VIA_EVENTS, key }, refusal);
+        })
+    }
+
+    /// The same for an event that came to another endpoint, which reports a refusal itself.
+    pub async fn accept_via(&self, via: &'static str, event: &IncomingEvent) -> Result<String, RejectReason> {
+        self.check_open()?;
+        let IncomingEvent { body, routing_key: given, charset, idempotency_key: sent_as } = event;
+        // Before parsing, so that a refusal costs nothing. The parsed key decides for whom the event counts.
+        let hint = given.or_else(|| guess_routing_key(body)).map(|key| self.sender(key));
+        if !self.admission.may_wait(hint, body.len().min(door::EVENT_BYTES_MAX)) {
+            return Err(IngestError::Overloaded.into());
+        }
+        let (parsed, anew) = door::read(body, charset.as_deref(), given.is_some()).map_err(invalid)?;
+        let body = anew.as_ref().unwrap_or(body);
+        let sender = parsed.routing_key.or(*given).map(|key| self.sender(key));
+        let permit = self.admission.enter(sender, body.len()).ok_or(IngestError::Overloaded)?;
+        self.check_key(&parsed, *given).await?;
+
+        let (head, dedup_key) = self.head(&parsed, *given, sent_as.as_deref(), body.len());
+        let written = self.store(sender, &head, body).await?;
+        if *self.twice.borrow() {
+            self.store_duplicate(sender, &head, body).await;
+        }
+        drop(permit);
+        let origin = Origin { via, key: parsed.routing_key.or(*given) };
+        self.arrivals.stored(head.at, origin, written, Stored::event(&parsed, dedup_key.clone()));
+        Ok(dedup_key.to_string())
+    }
+
+    /// The head of an event, and its dedup key.
+    pub(super) fn head(
+        &self,
+        parsed: &ParsedEvent,
+        given: Option<RoutingKey>,
+        sent_as: Option<&str>,
+        len: usize,
+    ) -> (Head, DedupKey) {
+        let head = self.new_head(given.filter(|_| parsed.routing_key.is_none()), len);
+        let sent_as = sent_as.map(|sent_as| event_id(sent_as, parsed.routing_key.or(given), parsed));
+        // A retry gets the same key.
+        let generate = || DedupKey(sent_as.unwrap_or(head.id).simple().to_string().into());
+        let key = parsed.dedup_key.clone().unwrap_or_else(generate);
+        // Processes that only read the first format would lose it, and one of them might decide.
+        let sent_as = sent_as.filter(|_| self.deps.state.borrow().format >= 2);
+        (Head { dedup_key: parsed.dedup_key.is_none().then(|| key.clone()), sent_as, ..head }, key)
+    }
+
+    pub(super) fn new_head(&self, routing_key: Option<RoutingKey>, len: usize) -> Head {
+        let at = self.deps.clock.now();
+        Head { id: self.deps.ids.uuid(at), at, len, routing_key, ..Head::default() }
+    }
+
+    /// Stores an event or a ping.
+    pub(super) async fn store(
+        &self,
+        sender: Option<RoutingKey>,
+        head: &Head,
+        body: &[u8],
+    ) -> Result<Written, IngestError> {
+        let mut record = Vec::with_capacity(body.len() + 200);
+        door::encode(head, body, &mut record);
+        self.writer.write(sender, record, self.limits.answer_timeout).await
+    }
+
+    /// Stores an event again under a new id. A failure is of no concern to its sender.
+    async fn store_duplicate(&self, sender: Option<RoutingKey>, head: &Head, body: &Bytes) {
+        let head = Head { id: self.deps.ids.uuid(head.at), ..head.clone() };
+        if let Err(reason) = self.store(sender, &head, body).await {
+            tracing::debug!(%reason, "an event was not stored a second time");
+        }
+    }
+
+    /// The sender for whom an event with this key counts. All unknown keys count as one, since there is no end of them.
+    pub(super) fn sender(&self, key: RoutingKey) -> RoutingKey {
+        let state = self.deps.state.borrow();
+        if state.routing_keys.contains_key(&key) || state.heartbeat_keys.contains_key(&key) {
+            key
+        } else {
+            RoutingKey::from_random([0; 16])
+        }
+    }
+
+    /// The latest state, if it lacks what `has` looks for. What this process does not know may be new, so the latest
+    /// state is checked, too; if that is not available, the input is accepted.
+    pub(super) async fn latest_without(&self, has: impl Fn(&State) -> bool + Send) -> Option<Arc<State>> {
+        if has(&self.deps.state.borrow()) {
+            return None;
+        }
+        self.deps.latest.latest().await.filter(|state| !has(state))
+    }
+
+    /// Refuses the key of an integration that has a secret: otherwise the key alone would do at another endpoint.
+    pub fn check_unsigned(&self, key: RoutingKey) -> Result<(), RejectReason> {
+        if self.deps.state.borrow().integration_with_key(key).is_some_and(|(_, it)| it.secret.is_some()) {
+            let error = "this integration takes only signed webhooks: use the key of another one";
+            return Err(RejectReason::invalid(StatusCode::BAD_REQUEST, error));
+        }
+        Ok(())
+    }
+
+    /// Refuses an unknown routing key.
+    async fn check_key(&self, parsed: &ParsedEvent, given: Option<RoutingKey>) -> Result<(), RejectReason> {
+        let Some(key) = parsed.routing_key.or(given) else { return Ok(()) };
+        match self.latest_without(|state| state.routing_keys.contains_key(&key)).await {
+            None => self.check_unsigned(key),
+            // A cluster is set up a while after the start, and its first key may be in use by then.
+            Some(state) if state.account.is_none() => {
+                Err(IngestError::Store("this installation is not set up yet".into()).into())
+            }
+            Some(_) => {
+                let answer = EventResponse::invalid(vec!["Invalid routing key".to_owned()]);
+                Err(InvalidEvent::new(StatusCode::BAD_REQUEST, answer).into())
+            }
+        }
+    }
+}
+
+pub(super) fn invalid(error: EventError) -> RejectReason {
+    let answer = match error {
+        EventError::Syntax(reason) => {
+            EventResponse::unrecognized(vec![format!("JSON parse error: {reason}")])
+        }
+        EventError::Invalid(errors) => EventResponse::invalid(errors),
+    };
+    InvalidEvent::new(StatusCode::BAD_REQUEST, answer).into()
+}
+
+/// The id of an event on all attempts: a hash of the sender's idempotency key and of what the event is about. So a
+/// trigger and its resolve with the same idempotency key remain different events.
+fn event_id(sent_as: &str, routing_key: Option<RoutingKey>, parsed: &ParsedEvent) -> Uuid {
+    let key = routing_key.map(|key| key.to_string()).unwrap_or_default();
+    let dedup_key = parsed.dedup_key.as_ref().map(ToString::to_string).unwrap_or_default();
+    let whole = format!("{key}\n{:?}\n{}\n{sent_as}\n{dedup_key}", parsed.action, sent_as.len());
+    hashed_id(&whole)
+}
+
+pub(super) fn hashed_id(whole: &str) -> Uuid {
+    let mut bytes = [0; 16];
+    bytes.copy_from_slice(&Sha256::digest(whole.as_bytes())[..16]);
+    uuid::Builder::from_custom_bytes(bytes).into_uuid()
+}
+
+/// The first routing key in a body, found without parsing. If it is not the event's own key, the event can be refused
+/// because of it here, but never counts for it.
+fn guess_routing_key(body: &[u8]) -> Option<RoutingKey> {
+    const NAME: &[u8] = b"\"routing_key\"";
+    const KEY: usize = 32;
+    let at = memchr::memmem::find(body, NAME)? + NAME.len();
+    let mut rest = body[at..].trim_ascii_start();
+    rest = rest.strip_prefix(b":")?.trim_ascii_start().strip_prefix(b"\"")?;
+    std::str::from_utf8(rest.get(..KEY)?).ok()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_same_again_is_known_and_something_else_is_not() {
+        let known = |sent_as: &str, body: &str| {
+            let (parsed, _) = door::read(body.as_bytes(), None, true).expect("it is an event");
+            event_id(sent_as, None, &parsed)
+        };
+        let body = |action: &str, key: &str| {
+            format!(
+                r#"{{"event_action":"{action}","dedup_key":"{key}","payload":{{"summary":"s","source":"h","severity":"info"}}}}"#
+            )
+        };
+        let first = known("one", &body("trigger", "k"));
+        assert_eq!(first, known("one", &body("trigger", "k")));
+        for (sent_as, action, key) in [
+            ("two", "trigger", "k"),
+            ("one", "resolve", "k"),
+            ("one", "trigger", "l"),
+            ("one\n", "trigger", "k"),
+        ] {
+            assert_ne!(first, known(sent_as, &body(action, key)), "{sent_as} {action} {key}");
+        }
+    }
+
+    #[test]
+    fn a_key_is_seen_without_parsing() {
+        const KEY: &str = "0123456789abcdef0123456789abcdef";
+        for (body, seen) in [
+            (format!("{{\"routing_key\":\"{KEY}\"}}"), true),
+            (format!("{{ \"x\": 1,\n \"routing_key\" : \"{KEY}\", \"y\""), true),
+            (format!("{{\"routing_key\":\"{}\"}}", &KEY[1..]), false),
+            ("{\"routing_key\"".to_owned(), false),
+            ("{\"routing_key\":1}".to_owned(), false),
+            (String::new(), false),
+        ] {
+            assert_eq!(guess_routing_key(body.as_bytes()).is_some(), seen, "{body}");
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! `GET|POST /heartbeat/KEY`, with `/start`, `/fail` or an exit status behind it: pings.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{Path, State as Extract};
+use axum::http::{Request, StatusCode};
+use axum::response::Response;
+use http_body_util::BodyExt as _;
+use pd_base::clock::within;
+use pd_base::encoding::{self, HeadAndTail, truncate_middle};
+use pd_base::time::Timestamp;
+use pd_domain::heartbeat::PingKind;
+use pd_domain::service::RoutingKey;
+use pd_wire::event::EventResponse;
+use url::form_urlencoded;
+
+use super::IngestError;
+use super::arrivals::{Origin, Stored, VIA_HEARTBEAT};
+use super::events::{EventIntake, InvalidEvent, RejectReason};
+use super::http::{charset, json_response};
+use crate::door::{Head, PingHead};
+
+/// Characters of a body that are kept, from its beginning and its end. A long text must not make a ping fail.
+const CHARS_KEPT: usize = 4_000;
+/// Bytes of the beginning, and of the end, that are kept while a body arrives.
+const BYTES_HELD: usize = 32 << 10;
+
+/// `/heartbeat/{key}`
+pub(super) async fn success(
+    Extract(door): Extract<Arc<EventIntake>>,
+    Path(key): Path<String>,
+    request: Request<Body>,
+) -> Response {
+    respond(&door, &key, Some(PingKind::Success), request).await
+}
+
+/// `/heartbeat/{key}/{what}`
+pub(super) async fn typed_ping(
+    Extract(door): Extract<Arc<EventIntake>>,
+    Path((key, what)): Path<(String, String)>,
+    request: Request<Body>,
+) -> Response {
+    let kind = match what.as_str() {
+        "success" => Some(PingKind::Success),
+        "start" => Some(PingKind::Start),
+        "fail" => Some(PingKind::Fail),
+        status => status.parse().ok().map(PingKind::Exit),
+    };
+    respond(&door, &key, kind, request).await
+}
+
+async fn respond(door: &EventIntake, key: &str, kind: Option<PingKind>, request: Request<Body>) -> Response {
+    let Some(kind) = kind else {
+        let error = "after the key comes nothing, `start`, `fail` or an exit status from 0 to 255".to_owned();
+        return json_response(StatusCode::NOT_FOUND, &EventResponse::invalid(vec![error]), None);
+    };
+    match accept(door, key, kind, request).await {
+        Ok(()) => json_response(StatusCode::OK, &EventResponse::ping_accepted(), None),
+        Err(refusal) => {
+            door.refused(Origin { via: VIA_HEARTBEAT, key: key.parse().ok() }, &refusal);
+            door.refusal_response(refusal).await
+        }
+    }
+}
+
+/// Stores a ping.
+async fn accept(
+    door: &EventIntake,
+    key: &str,
+    kind: PingKind,
+    request: Request<Body>,
+) -> Result<(), RejectReason> {
+    door.check_open()?;
+    let key = check_key(door, key).await?;
+    let made_at = match made_at(request.uri().query().unwrap_or("")) {
+        // A failure is reported, whatever else is wrong with it.
+        Err(_) if kind.is_failure() => None,
+        made_at => made_at?,
+    };
+    let sender = Some(door.sender(key));
+    let reading = door.admission.permit_body(sender, 4 * BYTES_HELD).ok_or(IngestError::Overloaded)?;
+    let charset = charset(request.headers());
+    let body = held(door, request.into_body()).await;
+    drop(reading);
+    let text = encoding::decode(&body, charset.as_deref()).text;
+    let body = truncate_middle(&text, CHARS_KEPT);
+    door.store_ping(key, PingHead { kind, made_at }, body.as_bytes()).await
+}
+
+impl EventIntake {
+    /// Stores a ping of the heartbeat with this key.
+    pub async fn store_ping(&self, key: RoutingKey, ping: PingHead, body: &[u8]) -> Result<(), RejectReason> {
+        self.check_open()?;
+        let sender = Some(self.sender(key));
+        let _permit = self.admission.enter(sender, body.len()).ok_or(IngestError::Overloaded)?;
+        let head = Head { ping: Some(ping), ..self.new_head(Some(key), body.len()) };
+        let written = self.store(sender, &head, body).await?;
+        self.arrivals.stored(head.at, Origin { via: VIA_HEARTBEAT, key: Some(key) }, written, Stored::Ping);
+        Ok(())
+    }
+}
+
+/// The beginning and the end of what arrived of a body in time.
+async fn held(door: &EventIntake, mut body: Body) -> Vec<u8> {
+    let mut ends = HeadAndTail::new(BYTES_HELD);
+    let all = async {
+        while let Some(Ok(frame)) = body.frame().await {
+            ends.push(frame.data_ref().map_or(&[], |data| data));
+        }
+    };
+    let _ = within(&*door.deps.clock, door.limits.body_timeout, all).await;
+    ends.into_bytes()
+}
+
+/// Refuses a key that no heartbeat has.
+async fn check_key(door: &EventIntake, text: &str) -> Result<RoutingKey, RejectReason> {
+    let unknown = || {
+        let error = "no heartbeat has this key: `pd heartbeat list` shows all heartbeats".to_owned();
+        RejectReason::from(InvalidEvent::new(StatusCode::NOT_FOUND, EventResponse::invalid(vec![error])))
+    };
+    let key: RoutingKey = text.parse().map_err(|_| unknown())?;
+    match door.latest_without(|state| state.heartbeat_keys.contains_key(&key)).await {
+        Some(_) => Err(unknown()),
+        None => Ok(key),
+    }
+}
+
+/// `?at=`: the time of a ping that had to wait.
+fn made_at(query: &str) -> Result<Option<Timestamp>, RejectReason> {
+    let at = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "at");
+    let Some((_, text)) = at else { return Ok(None) };
+    Timestamp::parse(&text).map(Some).ok_or_else(|| {
+        let error = "at: expected ISO 8601 such as 2026-01-05T07:00:00Z".to_owned();
+        RejectReason::from(InvalidEvent::new(StatusCode::BAD_REQUEST, EventResponse::invalid(vec![error])))
+    })
+}

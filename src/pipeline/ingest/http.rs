@@ -1,0 +1,224 @@
+//! `POST /v2/enqueue`: PagerDuty's Events v2.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::{Body, HttpBody as _};
+use axum::extract::State as Extract;
+use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
+use pd_base::clock::{is_timeout, within};
+use pd_domain::service::RoutingKey;
+use pd_wire::event::EventResponse;
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::arrivals::{Origin, VIA_EVENTS};
+use super::events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
+use super::{IngestError, heartbeat};
+use crate::door::{EVENT_BYTES_MAX, EVENT_BYTES_READ};
+
+/// Memory that is reserved for a body before any of it arrives.
+const FIRST_BYTES: usize = 4 << 10;
+/// Timeout for a body that is longer than what is stored of it.
+const LONG_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub fn router(events: EventIntake) -> Router {
+    Router::new()
+        .route("/v2/enqueue", post(enqueue).fallback(wrong_method))
+        .route("/heartbeat/{key}", get(heartbeat::success).post(heartbeat::success))
+        .route("/heartbeat/{key}/{what}", get(heartbeat::typed_ping).post(heartbeat::typed_ping))
+        .with_state(Arc::new(events))
+}
+
+async fn wrong_method(method: Method) -> Response {
+    let errors = vec![format!("events are sent by POST, not by {method}")];
+    let mut response =
+        json_response(StatusCode::METHOD_NOT_ALLOWED, &EventResponse::unrecognized(errors), None);
+    response.headers_mut().insert(header::ALLOW, HeaderValue::from_static("POST"));
+    response
+}
+
+async fn enqueue(Extract(events): Extract<Arc<EventIntake>>, request: Request<Body>) -> Response {
+    match events.take(request).await {
+        Ok(dedup_key) => json_response(StatusCode::ACCEPTED, &EventResponse::accepted(dedup_key), None),
+        Err(refusal) => events.refusal_response(refusal).await,
+    }
+}
+
+impl EventIntake {
+    async fn take(&self, request: Request<Body>) -> Result<String, RejectReason> {
+        let (head, body) = request.into_parts();
+        let refused = |key, refusal: &RejectReason| self.refused(Origin { via: VIA_EVENTS, key }, refusal);
+        let routing_key = key_in_header(&head.headers).inspect_err(|it| refused(None, it))?;
+        let (body, _long) = self
+            .receive(routing_key, &head.headers, body)
+            .await
+            .inspect_err(|it| refused(routing_key, it))?;
+        // An unreadable idempotency key is no reason to refuse an event.
+        let sent_as = head.headers.get("idempotency-key").and_then(|id| id.to_str().ok());
+        let sent_as = sent_as.map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned);
+        self.accept(&IncomingEvent {
+            body,
+            routing_key,
+            charset: charset(&head.headers),
+            idempotency_key: sent_as,
+        })
+        .await
+    }
+
+    /// Reads the body of a sender's request, within the limits. The permit is for one that is too long to be stored: hold it
+    /// as long as the body.
+    pub async fn receive(
+        &self,
+        key: Option<RoutingKey>,
+        headers: &HeaderMap,
+        body: Body,
+    ) -> Result<(Bytes, Option<OwnedSemaphorePermit>), RejectReason> {
+        self.check_open()?;
+        // Refuse before reading, so that it costs nothing; reserve memory as the body arrives, so that silent clients
+        // cost nothing.
+        let announced = headers
+            .get(header::CONTENT_LENGTH)
+            .and_then(|length| length.to_str().ok()?.parse::<u64>().ok())
+            .map_or(EVENT_BYTES_MAX, |length| usize::try_from(length).unwrap_or(usize::MAX));
+        if announced > EVENT_BYTES_READ {
+            return Err(too_large());
+        }
+        let sender = key.map(|key| self.sender(key));
+        if !self.admission.may_wait(sender, announced.min(EVENT_BYTES_MAX)) {
+            return Err(IngestError::Overloaded.into());
+        }
+        let permit =
+            self.admission.permit_body(sender, announced.min(FIRST_BYTES)).ok_or(IngestError::Overloaded)?;
+        self.read_body(body, announced, permit).await
+    }
+
+    async fn read_body(
+        &self,
+        mut body: Body,
+        announced: usize,
+        mut permit: OwnedSemaphorePermit,
+    ) -> Result<(Bytes, Option<OwnedSemaphorePermit>), RejectReason> {
+        let began = self.deps.clock.monotonic();
+        let (mut read, mut long) = (Vec::new(), None);
+        while let Some(data) = self.piece(&mut body, began, long.is_some()).await? {
+            if read.is_empty() && body.is_end_stream() && data.len() <= EVENT_BYTES_MAX {
+                return Ok((data, None));
+            }
+            let length = read.len() + data.len();
+            if length > EVENT_BYTES_READ {
+                return Err(too_large());
+            }
+            if length <= EVENT_BYTES_MAX {
+                if !self.admission.extend_body_permit(&mut permit, length) {
+                    return Err(IngestError::Overloaded.into());
+                }
+            } else if long.is_none() {
+                // The final length is unknown if it was not announced.
+                let expected = if announced > EVENT_BYTES_MAX { announced } else { EVENT_BYTES_READ };
+                let permit = self.admission.permit_long_body(expected, self.limits.answer_timeout).await;
+                long = Some(permit.ok_or(IngestError::Overloaded)?);
+            }
+            read.extend_from_slice(&data);
+        }
+        Ok((read.into(), long))
+    }
+
+    /// The next part of a body, which started to arrive at `began`; `None` at its end.
+    async fn piece(
+        &self,
+        body: &mut Body,
+        began: Duration,
+        long: bool,
+    ) -> Result<Option<Bytes>, RejectReason> {
+        let clock = &*self.deps.clock;
+        let timeout = if long { LONG_TIMEOUT } else { self.limits.body_timeout };
+        let left = (began + timeout).saturating_sub(clock.monotonic());
+        let (status, error) = match within(clock, left, body.frame()).await {
+            Some(None) => return Ok(None),
+            Some(Some(Ok(frame))) => return Ok(Some(frame.into_data().unwrap_or_default())),
+            Some(Some(Err(error))) => {
+                let late = is_timeout(&error);
+                let status = if late { StatusCode::REQUEST_TIMEOUT } else { StatusCode::BAD_REQUEST };
+                (status, format!("the body could not be read: {error}"))
+            }
+            None => {
+                let error = format!("the body did not arrive within {} s", timeout.as_secs());
+                (StatusCode::REQUEST_TIMEOUT, error)
+            }
+        };
+        Err(invalid(status, EventResponse::unrecognized(vec![error])))
+    }
+
+    /// The answer of Events v2, after a pause if the sender shall retry.
+    pub async fn refusal_response(&self, refusal: RejectReason) -> Response {
+        let refused = match refusal {
+            RejectReason::Invalid(InvalidEvent { status, answer: body }) => {
+                return json_response(status, &body, None);
+            }
+            RejectReason::Later(refused) => refused,
+        };
+        if let Some(_held) = self.admission.delay_refusal() {
+            let pause = self.limits.refusal_pause;
+            self.deps.clock.sleep(pause / 2 + self.deps.ids.jitter(pause / 2)).await;
+        }
+        let errors = vec![refused.to_string()];
+        let after = Some(self.admission.retry_after(self.deps.ids.random()));
+        match refused {
+            IngestError::Overloaded => {
+                json_response(StatusCode::TOO_MANY_REQUESTS, &EventResponse::throttled(errors), after)
+            }
+            IngestError::Store(_)
+            | IngestError::QueueTimeout
+            | IngestError::Unknown
+            | IngestError::ShuttingDown => {
+                json_response(StatusCode::SERVICE_UNAVAILABLE, &EventResponse::unavailable(errors), after)
+            }
+        }
+    }
+}
+
+fn key_in_header(headers: &HeaderMap) -> Result<Option<RoutingKey>, RejectReason> {
+    let Some(value) = headers.get("x-routing-key") else { return Ok(None) };
+    let text = value.to_str().unwrap_or_default();
+    text.parse()
+        .map(Some)
+        .map_err(|error| invalid(StatusCode::BAD_REQUEST, EventResponse::invalid(vec![format!("{error}")])))
+}
+
+/// The encoding that the sender declares: `application/json; charset=iso-8859-1`.
+pub fn charset(headers: &HeaderMap) -> Option<String> {
+    let kind = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
+    let named = kind.split(';').skip(1).find_map(|part| {
+        let (name, value) = part.split_once('=')?;
+        name.trim().eq_ignore_ascii_case("charset").then_some(value)
+    });
+    named.map(|value| value.trim_matches([' ', '"', '\'']).to_owned())
+}
+
+fn too_large() -> RejectReason {
+    let error = format!(
+        "the event is too large: send only the end of its details, or pipe them into `pd trigger -`, which cuts them; an \
+         event may have at most {EVENT_BYTES_READ} bytes"
+    );
+    invalid(StatusCode::PAYLOAD_TOO_LARGE, EventResponse::invalid(vec![error]))
+}
+
+pub(super) fn json_response(status: StatusCode, body: &EventResponse, retry_after: Option<u64>) -> Response {
+    let bytes = serde_json::to_vec(body).expect("strings only");
+    let mut response = (status, bytes).into_response();
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json; charset=utf-8"));
+    if let Some(seconds) = retry_after {
+        headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
+    }
+    response
+}
+
+fn invalid(status: StatusCode, answer: EventResponse) -> RejectReason {
+    InvalidEvent::new(status, answer).into()
+}

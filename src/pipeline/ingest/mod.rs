@@ -1,0 +1,92 @@
+//! Intake: stores events and commands, then answers.
+//!
+//! A door has two journals, of events and of commands; one task owns each, and writes all waiting inputs as one entry.
+//! Inputs are checked only as far as it takes to refuse what can never be accepted.
+
+mod admission;
+mod arrivals;
+mod commands;
+mod events;
+mod heartbeat;
+mod http;
+mod registration;
+mod translated;
+mod writer;
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+use uuid::Uuid;
+
+pub use admission::{Admission, Gauge, Limits};
+pub use arrivals::Origin;
+pub use commands::{CommandIntake, SubmitError};
+pub use events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
+pub use http::{charset, router};
+pub use registration::{close_others, register};
+pub use translated::{Content, Translated};
+pub use writer::{Writer, Written};
+
+use pd_base::clock::SharedClock;
+use pd_base::ids::SharedIds;
+use pd_domain::incidents::state::State;
+use pd_store::journal::{JournalName, JournalStore, Seq};
+
+use crate::overload::StageProgress;
+use crate::stage::{WakeReason, Wakeup};
+
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum IngestError {
+    /// Too much is waiting, although the store is healthy.
+    #[error("too many requests are waiting to be stored")]
+    Overloaded,
+    /// Nothing was stored because of the store.
+    #[error("{0}")]
+    Store(String),
+    /// It waited too long in the queue; nothing was stored.
+    #[error("not stored: the store timed out; try again")]
+    QueueTimeout,
+    /// The store did not answer in time: it may or may not be stored.
+    #[error(
+        "the store did not answer in time, so this may or may not be stored; send it again with the same key"
+    )]
+    Unknown,
+    #[error("this process is shutting down")]
+    ShuttingDown,
+}
+
+/// Access to a newer state than this process has seen.
+#[async_trait::async_trait]
+pub trait LatestState: Send + Sync + 'static {
+    /// The state after all entries that the incidents journal holds now; `None` on timeout.
+    async fn latest(&self) -> Option<Arc<State>>;
+    /// The slot up to which a door's journal was certainly consumed.
+    fn consumed(&self, log: &JournalName) -> Seq;
+    /// The progress of the stages in a door's journal.
+    fn stage_progress(&self, log: &JournalName) -> StageProgress;
+}
+
+#[derive(Clone)]
+pub struct Deps {
+    /// The store of the doors' journals.
+    pub store: Arc<dyn JournalStore>,
+    pub clock: SharedClock,
+    pub ids: SharedIds,
+    /// Id of this process.
+    pub process: Uuid,
+    pub node: String,
+    /// Wakes the incidents stage.
+    pub wakeup: Wakeup,
+    /// The latest state that this process has seen.
+    pub state: watch::Receiver<Arc<State>>,
+    /// Checked before an unknown routing key is refused.
+    pub latest: Arc<dyn LatestState>,
+    /// Why no events are accepted at present; `None`: they are.
+    pub closed: watch::Receiver<Option<String>>,
+}
+
+impl Deps {
+    fn wake(&self, signal: WakeReason) {
+        self.wakeup.wake(signal);
+    }
+}

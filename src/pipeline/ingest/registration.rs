@@ -1,0 +1,46 @@
+//! Registers doors, and closes unused ones.
+
+use pd_domain::incidents::state::State;
+use pd_store::journal::{AppendResult, Entry, Error, JournalName, JournalStore};
+use uuid::Uuid;
+
+use super::Deps;
+use crate::door::{self, DoorRegistration};
+use crate::stage::WakeReason;
+
+/// Registers a new door. Nothing may be written to its journals before this has returned.
+pub async fn register(deps: &Deps) -> Result<Uuid, Error> {
+    let now = deps.clock.now();
+    let door = deps.ids.uuid(now);
+    let registered = DoorRegistration { door, process: deps.process, at: now, node: deps.node.clone() };
+    let mut body = serde_json::to_vec(&registered).expect("ids and names");
+    body.push(b'\n');
+    let entry = Entry {
+        id: deps.ids.uuid(now),
+        writer: deps.process,
+        at: now,
+        format: door::FORMAT,
+        body: body.into(),
+    };
+    let log = JournalName::door_index();
+    let mut at = deps.store.extent(&log).await?.next;
+    loop {
+        match deps.store.append(&log, at, entry.clone()).await? {
+            AppendResult::Appended => break,
+            AppendResult::Taken(_) => at = at.next(),
+            AppendResult::Sealed => at = deps.store.extent(&log).await?.next,
+        }
+    }
+    deps.wake(WakeReason::Index);
+    Ok(door)
+}
+
+/// Closes every door but `mine`, so that they are drained and removed. Only for a store that no other process can be
+/// using. After an error, some may be closed already.
+pub async fn close_others(journal: &dyn JournalStore, state: &State, mine: Uuid) -> Result<(), Error> {
+    for door in state.doors.keys().filter(|door| **door != mine) {
+        journal.close(&JournalName::door_events(*door)).await?;
+        journal.close(&JournalName::door_commands(*door)).await?;
+    }
+    Ok(())
+}

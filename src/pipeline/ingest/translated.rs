@@ -1,0 +1,141 @@
+//! Accepts what was translated from another sender's format: all of a request in one entry, or nothing.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::StatusCode;
+use pd_base::clock::within;
+use pd_base::time::Timestamp;
+use pd_domain::change_event::ChangeReport;
+use pd_domain::directions::Directions;
+use pd_domain::format;
+use pd_domain::incidents::state::State;
+use pd_domain::service::RoutingKey;
+use pd_store::journal::{ENTRY_BYTES_MAX, JournalName};
+
+use super::arrivals::{Origin, Stored};
+use super::events::{hashed_id, invalid};
+use super::{EventIntake, IngestError, RejectReason, Written};
+use crate::door::{self, Head};
+
+/// How long a reader waits for what was accepted before it.
+const DECISION_TIMEOUT: Duration = Duration::from_secs(5);
+/// An input without an effect changes no state, so waiting for a change is not enough.
+const DECISION_POLL: Duration = Duration::from_millis(20);
+
+#[derive(Clone, Debug)]
+pub struct Translated {
+    pub key: RoutingKey,
+    /// The same on all attempts of its sender.
+    pub sent_as: Option<String>,
+    pub content: Content,
+}
+
+#[derive(Clone, Debug)]
+pub enum Content {
+    /// Events v2, without a routing key.
+    Event(Vec<u8>, Option<Arc<Directions>>),
+    Change(ChangeReport),
+}
+
+impl EventIntake {
+    pub fn state(&self) -> Arc<State> {
+        Arc::clone(&self.deps.state.borrow())
+    }
+
+    /// Looks something up; `None` only if the latest state does not have it either. Without its integration nothing can
+    /// be translated, so in doubt the sender has to retry.
+    pub async fn look_up<T>(&self, find: impl Fn(&State) -> Option<T>) -> Result<Option<T>, RejectReason> {
+        if let Some(found) = find(&self.state()) {
+            return Ok(Some(found));
+        }
+        let latest = self.deps.latest.latest().await.filter(|state| state.account.is_some());
+        Ok(find(&*latest.ok_or_else(|| RejectReason::unavailable("the configuration cannot be read now"))?))
+    }
+
+    /// The state once everything that this process has accepted is decided; `None` if that takes long.
+    pub async fn decided_state(&self) -> Option<Arc<State>> {
+        let (last, mut state, clock) =
+            (self.arrivals.last_written(), self.deps.state.clone(), &*self.deps.clock);
+        let decided = async {
+            while last.is_some_and(|last| !self.is_decided(last)) {
+                within(clock, DECISION_POLL, state.changed()).await.transpose().ok()?;
+            }
+            self.deps.latest.latest().await
+        };
+        within(clock, DECISION_TIMEOUT, decided).await?
+    }
+
+    pub(super) fn is_decided(&self, written: Written) -> bool {
+        self.deps.latest.consumed(&JournalName::door_events(written.door)) > written.seq
+    }
+
+    /// Returns the dedup key of each event, and the id of each change. The caller has checked the keys.
+    pub async fn accept_all(
+        &self,
+        via: &'static str,
+        all: Vec<Translated>,
+    ) -> Result<Vec<String>, RejectReason> {
+        self.check_open()?;
+        let Some(sender) = all.first().map(|it| self.sender(it.key)) else { return Ok(Vec::new()) };
+        let (mut records, mut stored, mut names) = (Vec::new(), Vec::new(), Vec::new());
+        for it in all {
+            let origin = Origin { via, key: Some(it.key) };
+            let (name, at, what) = self.encode(it, &mut records)?;
+            names.push(name);
+            stored.push((origin, at, what));
+        }
+        let count = u32::try_from(stored.len()).ok().filter(|_| records.len() <= ENTRY_BYTES_MAX);
+        let count = count.ok_or_else(|| {
+            RejectReason::invalid(StatusCode::PAYLOAD_TOO_LARGE, "too much at once: send fewer alerts")
+        })?;
+        // No share is smaller than the largest single event.
+        let bytes = records.len().min(door::EVENT_BYTES_MAX);
+        let _permit = self.admission.enter(Some(sender), bytes).ok_or(IngestError::Overloaded)?;
+        let first = self.writer.write_all(Some(sender), records, count, self.limits.answer_timeout).await?;
+        for (index, (origin, at, what)) in (first.index..).zip(stored) {
+            self.arrivals.stored(at, origin, Written { index, ..first }, what);
+        }
+        Ok(names)
+    }
+
+    fn encode(
+        &self,
+        it: Translated,
+        records: &mut Vec<u8>,
+    ) -> Result<(String, Timestamp, Stored), RejectReason> {
+        let too_old = format::refusal(self.deps.state.borrow().format, format::SENDERS);
+        match (it.content, too_old) {
+            (Content::Change(_), Some(reason)) => Err(RejectReason::unavailable(reason)),
+            // Without its directions, it would mean something else.
+            (Content::Event(_, Some(given)), Some(reason))
+                if given.update.is_some() || given.alert.is_some() =>
+            {
+                Err(RejectReason::unavailable(reason))
+            }
+            (Content::Change(report), None) => {
+                let body = serde_json::to_vec(&report).expect("texts only");
+                let sent_as = it.sent_as.map(|id| hashed_id(&format!("{}\n{id}", it.key)));
+                let head = Head { sent_as, is_change: true, ..self.new_head(Some(it.key), body.len()) };
+                door::encode(&head, &body, records);
+                Ok((sent_as.unwrap_or(head.id).to_string(), head.at, Stored::Change(report.summary)))
+            }
+            (Content::Event(body, directions), too_old) => {
+                let (parsed, rewritten) = door::read(&body, None, true).map_err(invalid)?;
+                let body = rewritten.as_deref().unwrap_or(&body);
+                let (head, key) = self.head(&parsed, Some(it.key), it.sent_as.as_deref(), body.len());
+                let head = Head { directions: directions.filter(|_| too_old.is_none()), ..head };
+                door::encode(&head, body, records);
+                let what = match head.directions.and_then(|it| it.request.clone()) {
+                    Some((id, action)) => Stored::Request {
+                        id,
+                        action,
+                        about: parsed.excerpt.map_or(key.0.clone(), |it| it.summary),
+                    },
+                    None => Stored::event(&parsed, key.clone()),
+                };
+                Ok((key.to_string(), head.at, what))
+            }
+        }
+    }
+}

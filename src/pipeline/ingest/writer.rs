@@ -1,0 +1,349 @@
+//! The task that owns one of a door's journals, and writes all waiting inputs as one entry.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use pd_base::backoff::Backoff;
+use pd_base::clock::{SharedClock, within};
+use pd_base::mutants::{self, Mutant};
+use pd_domain::service::RoutingKey;
+use pd_store::journal::{AppendResult, Entry, Error, FailureKind, JournalName, Seq};
+use tokio::sync::{mpsc, oneshot};
+use uuid::Uuid;
+
+use super::{Admission, Deps, IngestError, registration};
+use crate::door;
+use crate::overload::{RetryBudget, Ticket};
+use crate::stage::WakeReason;
+
+/// Target size of a batch. An input is never split; the largest fills an entry.
+const BATCH_BYTES: usize = 256 << 10;
+
+/// Maximum number of inputs in one entry.
+const BATCH_INPUTS: usize = 4096;
+
+/// Capacity of the task's queue; admission control is the real limit, and lower in bytes.
+const QUEUE: usize = 32 * 1024;
+
+/// How long a failed append is retried before its senders get an error.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(5);
+
+const RETRY_FIRST: Duration = Duration::from_millis(20);
+const RETRY_CAP: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Written {
+    pub door: Uuid,
+    /// The slot of the entry.
+    pub seq: Seq,
+    /// The position of the input in the entry.
+    pub index: u32,
+}
+
+struct Input {
+    sender: Option<RoutingKey>,
+    /// Number of events in `record`.
+    count: u32,
+    record: Vec<u8>,
+    came_at: Duration,
+    ticket: Ticket,
+    reply: oneshot::Sender<Result<Written, IngestError>>,
+}
+
+/// Held by a caller that waits. Dropping it cancels an input whose append has not started.
+struct CancelOnDrop(Ticket);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.cancel();
+    }
+}
+
+/// Which of a door's journals a writer owns.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum JournalKind {
+    Events,
+    Commands,
+}
+
+impl JournalKind {
+    pub(super) fn journal(self, door: Uuid) -> JournalName {
+        match self {
+            Self::Events => JournalName::door_events(door),
+            Self::Commands => JournalName::door_commands(door),
+        }
+    }
+}
+
+/// The handle of the task.
+#[derive(Clone, Debug)]
+pub struct Writer {
+    inputs: mpsc::Sender<Input>,
+    clock: SharedClock,
+}
+
+impl Writer {
+    /// A writer of this door's events, and its task, which ends when all writers are dropped and everything is written.
+    /// Without a door it registers one when there is something to write. It reports the duration of appends to
+    /// `admission`.
+    pub fn events(
+        deps: Deps,
+        door: Option<Uuid>,
+        admission: Admission,
+    ) -> (Self, impl Future<Output = ()> + Send) {
+        Self::new(deps, door, JournalKind::Events, admission)
+    }
+
+    /// As [`Self::events`], for commands.
+    pub fn commands(
+        deps: Deps,
+        door: Option<Uuid>,
+        admission: Admission,
+    ) -> (Self, impl Future<Output = ()> + Send) {
+        Self::new(deps, door, JournalKind::Commands, admission)
+    }
+
+    fn new(
+        deps: Deps,
+        door: Option<Uuid>,
+        kind: JournalKind,
+        admission: Admission,
+    ) -> (Self, impl Future<Output = ()> + Send) {
+        let (sender, inputs) = mpsc::channel(QUEUE);
+        let clock = Arc::clone(&deps.clock);
+        let budget = RetryBudget::default();
+        let task = Task { deps, door, kind, next: Seq::FIRST, inputs, admission, budget };
+        (Self { inputs: sender, clock }, task.run())
+    }
+
+    /// Stores an input; `Ok` only when it is durable. It is never stored if its append has not started after
+    /// `patience`, or when the caller drops this future. The error says whether it may be stored nevertheless.
+    pub async fn write(
+        &self,
+        sender: Option<RoutingKey>,
+        record: Vec<u8>,
+        patience: Duration,
+    ) -> Result<Written, IngestError> {
+        self.write_all(sender, record, 1, patience).await
+    }
+
+    /// As [`Self::write`], for `count` events that are stored together or not at all. Returns the place of the first.
+    pub(super) async fn write_all(
+        &self,
+        sender: Option<RoutingKey>,
+        record: Vec<u8>,
+        count: u32,
+        patience: Duration,
+    ) -> Result<Written, IngestError> {
+        let (reply, answer) = oneshot::channel();
+        let waiting = CancelOnDrop(Ticket::default());
+        let (came_at, ticket) = (self.clock.monotonic(), waiting.0.clone());
+        let input = Input { sender, count, record, came_at, ticket, reply };
+        match self.inputs.try_send(input) {
+            Ok(()) => {}
+            Err(mpsc::error::TrySendError::Full(_)) => return Err(IngestError::Overloaded),
+            Err(mpsc::error::TrySendError::Closed(_)) => return Err(IngestError::ShuttingDown),
+        }
+        match within(&*self.clock, patience, answer).await {
+            Some(answer) => answer.unwrap_or(Err(IngestError::ShuttingDown)),
+            None if waiting.0.cancel() => Err(IngestError::QueueTimeout),
+            None => Err(IngestError::Unknown),
+        }
+    }
+}
+
+struct Task {
+    deps: Deps,
+    /// `None`: a door must be registered first.
+    door: Option<Uuid>,
+    kind: JournalKind,
+    next: Seq,
+    inputs: mpsc::Receiver<Input>,
+    admission: Admission,
+    /// Limits the retries of appends.
+    budget: RetryBudget,
+}
+
+/// The result of writing an entry.
+enum WriteResult {
+    Written(Seq),
+    /// The journal is closed, and the entry never will be in it.
+    Closed,
+    /// Not written; the senders have their answers.
+    Failed,
+}
+
+impl Task {
+    async fn run(mut self) {
+        let mut waiting: Vec<Input> = Vec::new();
+        let mut left = None;
+        while let Some(first) = match left.take() {
+            Some(input) => Some(input),
+            None => self.inputs.recv().await,
+        } {
+            let mut bytes = first.record.len();
+            waiting.push(first);
+            while waiting.len() < BATCH_INPUTS && bytes < BATCH_BYTES {
+                let Ok(input) = self.inputs.try_recv() else { break };
+                if bytes + input.record.len() > BATCH_BYTES {
+                    left = Some(input);
+                    break;
+                }
+                bytes += input.record.len();
+                waiting.push(input);
+            }
+            self.drop_cancelled(&mut waiting);
+            if !waiting.is_empty() {
+                self.write(&mut waiting).await;
+            }
+        }
+    }
+
+    /// Drops inputs that nobody waits for: their senders were told to retry, or have disconnected. Storing them would
+    /// be useless work at the worst time.
+    fn drop_cancelled(&self, waiting: &mut Vec<Input>) {
+        waiting.retain(|input| {
+            let begun = input.ticket.begin();
+            if !begun {
+                self.admission.dropped();
+            }
+            begun
+        });
+    }
+
+    /// Writes one entry, and answers all its senders.
+    async fn write(&mut self, waiting: &mut Vec<Input>) {
+        let mut body = Vec::with_capacity(waiting.iter().map(|input| input.record.len()).sum());
+        for input in waiting.iter() {
+            body.extend_from_slice(&input.record);
+        }
+        let body = Bytes::from(body);
+        loop {
+            let door = match self.door {
+                Some(door) => door,
+                None => match self.open().await {
+                    Ok(door) => door,
+                    Err(error) => {
+                        self.failed();
+                        return refuse(waiting, &IngestError::Store(error.to_string()));
+                    }
+                },
+            };
+            if mutants::is(Mutant::AnswerBeforeAppend) {
+                for (index, input) in (0..).zip(waiting.drain(..)) {
+                    let _ = input.reply.send(Ok(Written { door, seq: self.next, index }));
+                }
+            }
+            match self.append(door, body.clone(), waiting).await {
+                WriteResult::Written(seq) => {
+                    let senders = waiting.iter().flat_map(|input| (0..input.count).map(|_| input.sender));
+                    self.admission.stored(door, seq, senders);
+                    self.deps.wake(WakeReason::Doors);
+                    let mut index = 0;
+                    for input in waiting.drain(..) {
+                        // A sender that has given up retries with the same key.
+                        let _ = input.reply.send(Ok(Written { door, seq, index }));
+                        index += input.count;
+                    }
+                    return;
+                }
+                // The door was silent for so long that it was closed: continue with a new one.
+                WriteResult::Closed => self.door = None,
+                WriteResult::Failed => return,
+            }
+        }
+    }
+
+    /// Appends an entry until the result is known.
+    async fn append(&mut self, door: Uuid, body: Bytes, waiting: &mut Vec<Input>) -> WriteResult {
+        let clock = Arc::clone(&self.deps.clock);
+        let log = self.kind.journal(door);
+        let now = clock.now();
+        let mut entry = Entry {
+            id: self.deps.ids.uuid(now),
+            writer: self.deps.process,
+            at: now,
+            format: door::FORMAT,
+            body,
+        };
+        let began = clock.monotonic();
+        let first = waiting.iter().map(|input| input.came_at).min().unwrap_or(began);
+        let inputs = waiting.len();
+        let mut backoff = Backoff::new(RETRY_FIRST, RETRY_CAP);
+        let mut unknown = false;
+        loop {
+            let answer = match self.deps.store.append(&log, self.next, entry.clone()).await {
+                Ok(AppendResult::Sealed) if unknown => self.resolve_unknown(&log).await,
+                answer => answer,
+            };
+            match answer {
+                Ok(AppendResult::Appended) => {
+                    self.admission.appended(first, began, inputs);
+                    self.budget.succeeded(clock.monotonic());
+                    return self.written();
+                }
+                // Nobody else writes here, but an entry of ours with an unknown outcome may have taken the slot.
+                Ok(AppendResult::Taken(_)) => self.next = self.next.next(),
+                Ok(AppendResult::Sealed) => return WriteResult::Closed,
+                Err(error) => {
+                    self.failed();
+                    let now = clock.monotonic();
+                    let patient = now.saturating_sub(began) < RETRY_TIMEOUT && self.budget.allows(now);
+                    unknown |= error.failure_kind() == FailureKind::Unknown;
+                    if mutants::is(Mutant::RepeatedWithNewId) {
+                        entry.id = self.deps.ids.uuid(clock.now());
+                    }
+                    if !patient
+                        || matches!(error, Error::NoSpace { .. } | Error::Invalid(_) | Error::Damaged(_))
+                    {
+                        tracing::warn!(%log, %error, "cannot store inputs");
+                        let told = if unknown {
+                            IngestError::Unknown
+                        } else {
+                            IngestError::Store(error.to_string())
+                        };
+                        refuse(waiting, &told);
+                        if !unknown {
+                            return WriteResult::Failed;
+                        }
+                    }
+                    clock.sleep(backoff.next_pause(&*self.deps.ids)).await;
+                }
+            }
+        }
+    }
+
+    fn failed(&mut self) {
+        self.admission.failed();
+        self.budget.failed(self.deps.clock.monotonic());
+    }
+
+    /// Whether an entry of unknown outcome was written, now that its slot is sealed.
+    async fn resolve_unknown(&self, log: &JournalName) -> Result<AppendResult, Error> {
+        // Nobody else writes here, so an entry below the end is ours. The end is known even of a journal that was
+        // closed, read and deleted.
+        let landed =
+            self.deps.latest.consumed(log) > self.next || self.deps.store.extent(log).await?.next > self.next;
+        Ok(if landed { AppendResult::Appended } else { AppendResult::Sealed })
+    }
+
+    fn written(&mut self) -> WriteResult {
+        let seq = self.next;
+        self.next = seq.next();
+        WriteResult::Written(seq)
+    }
+
+    async fn open(&mut self) -> Result<Uuid, Error> {
+        let door = registration::register(&self.deps).await?;
+        self.door = Some(door);
+        self.next = Seq::FIRST;
+        Ok(door)
+    }
+}
+
+fn refuse(waiting: &mut Vec<Input>, why: &IngestError) {
+    for input in waiting.drain(..) {
+        let _ = input.reply.send(Err(why.clone()));
+    }
+}

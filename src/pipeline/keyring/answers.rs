@@ -1,0 +1,190 @@
+//! Tokens for answers to messages. Each names the contact method that got the message, and its incidents, so that nothing
+//! needs to be stored when a message is sent.
+//!
+//! A token has only small letters and digits: programs on its way may change the case, or add punctuation.
+
+use std::time::Duration;
+
+use data_encoding::BASE32_NOPAD;
+use pd_base::time::Timestamp;
+use pd_domain::id::{ContactMethodId, IncidentNumber};
+use subtle::ConstantTimeEq as _;
+
+use super::{Keyring, Keys, mac};
+
+/// How long after its message a token acts.
+pub const ANSWER_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+const SECOND: Duration = Duration::from_secs(1);
+const MAC_BYTES: usize = 16;
+/// Maximum number of incidents; a bundle has no more.
+const INCIDENTS_MAX: usize = 200;
+
+/// What a token permits: to act on these incidents as the owner of the contact method.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AnswerGrant {
+    pub contact_method: ContactMethodId,
+    /// In order.
+    pub incidents: Vec<IncidentNumber>,
+    /// To the second, and later than the revocation of all links before it.
+    pub sent_at: Timestamp,
+}
+
+impl AnswerGrant {
+    /// `revoked_at` is the latest revocation of all links.
+    pub fn new(
+        contact_method: ContactMethodId,
+        incidents: Vec<IncidentNumber>,
+        now: Timestamp,
+        revoked_at: Timestamp,
+    ) -> Self {
+        let sent_at = now.max(revoked_at.plus(SECOND)).whole_second();
+        Self { contact_method, incidents, sent_at }
+    }
+
+    /// Whether it acts no more, because of its age or because all links were revoked since.
+    pub fn is_over(&self, now: Timestamp, revoked_at: Timestamp) -> bool {
+        now.since(self.sent_at) >= ANSWER_LIFETIME || revoked_at.whole_second() >= self.sent_at
+    }
+
+    /// The contact method's id and the time, 4 bytes each, then the first incident's number and the distance of each
+    /// other one.
+    fn encode(&self) -> Vec<u8> {
+        let id = u32::from_str_radix(&self.contact_method.to_string()[1..], 36).unwrap_or_default();
+        let at = u32::try_from(self.sent_at.as_millis() / 1000).unwrap_or_default();
+        let mut bytes = [id.to_be_bytes(), at.to_be_bytes()].concat();
+        let mut last = 0;
+        for IncidentNumber(number) in self.incidents.iter().take(INCIDENTS_MAX) {
+            varint(number.saturating_sub(last), &mut bytes);
+            last = *number;
+        }
+        bytes
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let (id, rest) = bytes.split_first_chunk::<4>()?;
+        let (at, mut rest) = rest.split_first_chunk::<4>()?;
+        let (mut incidents, mut last) = (Vec::new(), 0u64);
+        while !rest.is_empty() {
+            let (distance, left) = read_varint(rest)?;
+            last = last.checked_add(distance)?;
+            incidents.push(IncidentNumber(last));
+            rest = left;
+        }
+        Some(Self {
+            contact_method: format!("P{}", base36(u32::from_be_bytes(*id))).parse().ok()?,
+            incidents,
+            sent_at: Timestamp::from_millis(i64::from(u32::from_be_bytes(*at)) * 1000),
+        })
+    }
+}
+
+impl Keyring {
+    pub fn sign_answer(&self, grant: &AnswerGrant) -> String {
+        let mut bytes = grant.encode();
+        let signature = signature(&self.current, &bytes);
+        bytes.extend(signature);
+        BASE32_NOPAD.encode(&bytes).to_ascii_lowercase()
+    }
+
+    /// `None`: this installation has not signed it.
+    pub fn read_answer(&self, token: &str) -> Option<AnswerGrant> {
+        let text: String = token.chars().take_while(char::is_ascii_alphanumeric).collect();
+        let bytes = BASE32_NOPAD.decode(text.to_ascii_uppercase().as_bytes()).ok()?;
+        let (grant, signed) = bytes.split_at_checked(bytes.len().checked_sub(MAC_BYTES)?)?;
+        let keys = std::iter::once(&self.current).chain(&self.others);
+        let keys = keys.fold(None, |found, keys| {
+            let fits: bool = signature(keys, grant).ct_eq(signed).into();
+            if fits { Some(keys) } else { found }
+        })?;
+        let grant = AnswerGrant::decode(grant)?;
+        // Whoever has a replaced key could write any time into a token, but it has signed none since.
+        let is_real = keys.retired_at.is_none_or(|retired_at| grant.sent_at <= retired_at.plus(SECOND));
+        is_real.then_some(grant)
+    }
+}
+
+fn signature(keys: &Keys, message: &[u8]) -> [u8; MAC_BYTES] {
+    let mut signature = [0; MAC_BYTES];
+    signature.copy_from_slice(&mac(&keys.answers, message)[..MAC_BYTES]);
+    signature
+}
+
+/// Seven bits a byte, the lowest first.
+fn varint(mut number: u64, bytes: &mut Vec<u8>) {
+    while number >= 0x80 {
+        bytes.push((number & 0x7f) as u8 | 0x80);
+        number >>= 7;
+    }
+    bytes.push(number as u8);
+}
+
+fn read_varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
+    let end = bytes.iter().take(9).position(|byte| byte & 0x80 == 0)?;
+    let (number, rest) = bytes.split_at(end + 1);
+    Some((number.iter().rev().fold(0, |sum, byte| (sum << 7) | u64::from(byte & 0x7f)), rest))
+}
+
+fn base36(mut value: u32) -> String {
+    let mut digits = [b'0'; 6];
+    for digit in digits.iter_mut().rev() {
+        *digit = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"[(value % 36) as usize];
+        value /= 36;
+    }
+    digits.iter().map(|digit| char::from(*digit)).collect()
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const NOW: Timestamp = Timestamp::from_millis(1_767_225_600_000);
+
+    fn grant(contact: &str, incidents: &[u64]) -> AnswerGrant {
+        let incidents = incidents.iter().copied().map(IncidentNumber).collect();
+        AnswerGrant { contact_method: contact.parse().unwrap(), incidents, sent_at: NOW }
+    }
+
+    #[test]
+    fn a_token_survives_its_way_and_no_change() {
+        let ring = Keyring::new([7; 32]);
+        let grant = grant("PZZZZZZ", &[7, 12_345]);
+        let token = ring.sign_answer(&grant);
+        assert!(token.len() <= 48, "{token}");
+        for sent in
+            [token.clone(), token.to_uppercase(), format!("{token}."), format!("{token}&utm_source=mail")]
+        {
+            assert_eq!(ring.read_answer(&sent), Some(grant.clone()), "{sent}");
+        }
+        for n in 0..token.len() {
+            let mut other = token.clone().into_bytes();
+            other[n] = if other[n] == b'a' { b'b' } else { b'a' };
+            assert_eq!(ring.read_answer(&String::from_utf8(other).unwrap()), None, "{n}");
+        }
+        assert_eq!(Keyring::new([8; 32]).read_answer(&token), None);
+        assert_eq!(ring.read_answer(""), None);
+    }
+
+    #[test]
+    fn a_token_ends_with_time_and_with_a_revocation() {
+        let grant = |revoked_at| AnswerGrant::new("P000001".parse().unwrap(), Vec::new(), NOW, revoked_at);
+        let first = grant(Timestamp::EPOCH);
+        assert!(!first.is_over(NOW, Timestamp::EPOCH));
+        assert!(first.is_over(NOW.plus(ANSWER_LIFETIME), Timestamp::EPOCH));
+        // A revocation ends what was sent in the same second before it, and nothing that is sent after it.
+        assert!(first.is_over(NOW, NOW));
+        assert!(!grant(NOW).is_over(NOW, NOW));
+    }
+
+    proptest! {
+        #[test]
+        fn what_is_signed_is_read(mut incidents in proptest::collection::btree_set(1u64..1 << 38, 0..200)) {
+            let numbers: Vec<_> = std::mem::take(&mut incidents).into_iter().collect();
+            let (ring, grant) = (Keyring::new([7; 32]), grant("P1A2B3C", &numbers));
+            prop_assert_eq!(ring.read_answer(&ring.sign_answer(&grant)), Some(grant));
+        }
+    }
+}

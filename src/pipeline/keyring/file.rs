@@ -1,0 +1,210 @@
+//! The key file: a line with the current key, and after a rotation a line for each of the others.
+//!
+//! ```text
+//! <key>                    seals and signs
+//! next <key>               only opens; seals once every process has it
+//! old <key> <when>         opens what it has sealed
+//! fingerprints <key>       recognises equal texts; it never changes, or an address could be registered twice
+//! ```
+//!
+//! The file is replaced atomically: after a crash it is the old one or the new one, and either opens everything.
+
+use std::fs;
+use std::path::Path;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use pd_base::disk;
+use pd_base::ids::Ids;
+use pd_base::time::Timestamp;
+
+use super::{Error, KEY_BYTES, Keyring, Keys, mac};
+
+/// Maximum number of old keys. More rotations than this are meant to retire the oldest.
+const OLD_MAX: usize = 16;
+
+type Key = [u8; KEY_BYTES];
+
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct KeyFile {
+    current: Key,
+    next: Option<Key>,
+    /// The newest first.
+    old: Vec<(Key, Timestamp)>,
+    /// `None`: derived from the current key, since there was no other.
+    fingerprints: Option<Key>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum RotationResult {
+    /// There is a next key, which only opens.
+    Prepared,
+    /// A new key seals from now on.
+    Done,
+}
+
+/// Takes one step towards a new key. With `others`, processes that have copies of the file, the first step only adds
+/// the next key, and a second one with `go_on` makes it the current one. Fails if this is not the next step.
+pub fn rotate(
+    path: &Path,
+    others: bool,
+    go_on: bool,
+    now: Timestamp,
+    ids: &dyn Ids,
+) -> Result<RotationResult, Error> {
+    let mut file = KeyFile::read(path)?;
+    let next = match (file.next.take(), go_on) {
+        (Some(next), true) => next,
+        (None, true) => return Err(Error::Rotation("no rotation has begun: run it without --finish first")),
+        (Some(_), false) => {
+            return Err(Error::Rotation(
+                "a rotation has begun: once every node has a copy of the key file and was started again, run it with \
+                 --finish",
+            ));
+        }
+        (None, false) => draw(ids),
+    };
+    if others && !go_on {
+        file.next = Some(next);
+        file.write(path)?;
+        return Ok(RotationResult::Prepared);
+    }
+    file.fingerprints.get_or_insert_with(|| mac(&file.current, b"pd fingerprint key"));
+    file.old.insert(0, (std::mem::replace(&mut file.current, next), now));
+    file.old.truncate(OLD_MAX);
+    file.write(path)?;
+    Ok(RotationResult::Done)
+}
+
+fn draw(ids: &dyn Ids) -> Key {
+    let mut key = [0; KEY_BYTES];
+    ids.fill(&mut key);
+    key
+}
+
+impl KeyFile {
+    pub(super) fn new(ids: &dyn Ids) -> Self {
+        Self { current: draw(ids), next: None, old: Vec::new(), fingerprints: None }
+    }
+
+    pub(super) fn read(path: &Path) -> Result<Self, Error> {
+        let text =
+            fs::read_to_string(path).map_err(|source| Error::File { path: path.to_owned(), source })?;
+        Self::parse(&text).ok_or_else(|| Error::Malformed(path.to_owned()))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let key = |text: &str| STANDARD_NO_PAD.decode(text).ok()?.try_into().ok();
+        let mut lines = text.trim().lines().map(str::trim);
+        let current = key(lines.next()?)?;
+        let mut file = Self { current, next: None, old: Vec::new(), fingerprints: None };
+        for line in lines {
+            match line.split_whitespace().collect::<Vec<_>>().as_slice() {
+                ["next", next] => file.next = Some(key(next)?),
+                ["old", old, at] => file.old.push((key(old)?, Timestamp::parse(at)?)),
+                ["fingerprints", with] => file.fingerprints = Some(key(with)?),
+                _ => return None,
+            }
+        }
+        Some(file)
+    }
+
+    /// Replaces the file atomically and durably.
+    pub(super) fn write(&self, path: &Path) -> Result<(), Error> {
+        let text = |key: &Key| STANDARD_NO_PAD.encode(key);
+        let mut lines = vec![text(&self.current)];
+        lines.extend(self.next.iter().map(|next| format!("next {}", text(next))));
+        lines.extend(self.old.iter().map(|(old, at)| format!("old {} {}", text(old), at.to_iso())));
+        lines.extend(self.fingerprints.iter().map(|with| format!("fingerprints {}", text(with))));
+        disk::replace(path, (lines.join("\n") + "\n").as_bytes())
+            .map_err(|source| Error::File { path: path.to_owned(), source })
+    }
+
+    pub(super) fn keyring(&self) -> Keyring {
+        let mut keyring = Keyring::new(self.current);
+        if let Some(fingerprints) = self.fingerprints {
+            keyring.fingerprints = fingerprints;
+        }
+        let next = self.next.iter().map(|next| Keys::new(next, None));
+        keyring.others = next.chain(self.old.iter().map(|(old, at)| Keys::new(old, Some(*at)))).collect();
+        keyring
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use pd_base::ids::SystemIds;
+    use pd_domain::id::IncidentNumber;
+
+    use super::super::links::LinkGrant;
+    use super::*;
+
+    const NOW: Timestamp = Timestamp::from_millis(1_767_225_600_000);
+
+    #[test]
+    fn the_key_file_is_made_once_and_kept_private() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("key");
+        let made = Keyring::create(&path, &SystemIds).unwrap();
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(Keyring::load(&path).unwrap().current.id, made.current.id);
+        assert!(matches!(Keyring::create(&path, &SystemIds), Err(Error::File { .. })));
+        for text in ["", "short", "next", "AAAA\n"] {
+            fs::write(&path, text).unwrap();
+            assert!(matches!(Keyring::load(&path), Err(Error::Malformed(_))), "{text}");
+        }
+    }
+
+    #[test]
+    fn what_an_old_key_has_sealed_is_opened_and_sealed_anew() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("key");
+        let before = Keyring::create(&path, &SystemIds).unwrap();
+        let user = before.new_user_key(&SystemIds);
+        let sealed = before.seal(&user, "ann@example.org", &SystemIds).unwrap();
+        let link = before.sign_link(IncidentNumber(1), &LinkGrant::new(NOW, Timestamp::EPOCH, false));
+
+        assert_eq!(rotate(&path, false, false, NOW, &SystemIds).unwrap(), RotationResult::Done);
+        let after = Keyring::load(&path).unwrap();
+        assert_ne!(after.current.id, before.current.id);
+        assert_eq!(after.open(&user, &sealed).unwrap(), "ann@example.org");
+        assert_eq!(after.fingerprint("ann@example.org"), sealed.fingerprint, "an address is known again");
+        assert!(after.read_link(IncidentNumber(1), &link).is_some());
+        let anew = after.reseal(&user, &SystemIds).unwrap().unwrap();
+        assert_eq!(after.reseal(&anew, &SystemIds).unwrap(), None);
+
+        // Twice as well; and what was sealed again needs no old key.
+        rotate(&path, false, false, NOW, &SystemIds).unwrap();
+        let last = Keyring::load(&path).unwrap();
+        assert_eq!(last.open(&user, &sealed).unwrap(), "ann@example.org");
+        assert_eq!(last.fingerprint("ann@example.org"), sealed.fingerprint);
+        let mut bare = KeyFile::read(&path).unwrap();
+        bare.old.truncate(1);
+        assert!(matches!(bare.keyring().open(&user, &sealed), Err(Error::OtherKey { .. })));
+        assert_eq!(bare.keyring().open(&anew, &sealed).unwrap(), "ann@example.org");
+    }
+
+    #[test]
+    fn many_processes_know_the_next_key_before_it_seals() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("key");
+        let first = Keyring::create(&path, &SystemIds).unwrap();
+        let step = |go_on| rotate(&path, true, go_on, NOW, &SystemIds);
+        assert!(matches!(step(true), Err(Error::Rotation(_))), "nothing has begun");
+        assert_eq!(step(false).unwrap(), RotationResult::Prepared);
+        assert!(matches!(step(false), Err(Error::Rotation(_))), "it has begun");
+        let announced = Keyring::load(&path).unwrap();
+        assert_eq!(announced.current.id, first.current.id, "the next one seals nothing yet");
+        assert_eq!(step(true).unwrap(), RotationResult::Done);
+        let last = Keyring::load(&path).unwrap();
+        // Whichever of the last two copies a process has, it opens what the others seal.
+        for (by, to) in [(&announced, &last), (&last, &announced), (&first, &last)] {
+            let user = by.new_user_key(&SystemIds);
+            let sealed = by.seal(&user, "x", &SystemIds).unwrap();
+            assert_eq!(to.open(&user, &sealed).unwrap(), "x");
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! Seals and opens contact data and secrets, and signs links: everything that needs the installation's key file.
+//!
+//! The key file holds one random key, from which the others are derived. A user's data is sealed with that user's own
+//! key, which is itself sealed. When a user is removed, so is the key, and nothing can open the data.
+//!
+//! After a rotation the file also holds the old keys. They open what they have sealed, and seal nothing.
+
+pub mod answers;
+pub mod codes;
+pub mod endpoint;
+mod file;
+pub mod links;
+mod signing;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use hmac::{Hmac, KeyInit as _, Mac as _};
+use sha2::Sha256;
+
+pub use self::file::{RotationResult, rotate};
+use pd_base::ids::Ids;
+use pd_base::time::Timestamp;
+use pd_domain::sealed::{Sealed, SealedKey};
+
+const KEY_BYTES: usize = 32;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("cannot use the key file {}: {source}", path.display())]
+    File { path: PathBuf, source: io::Error },
+    #[error("the key file {} does not hold a key: expected a first line of 43 base64 characters", .0.display())]
+    Malformed(PathBuf),
+    /// A rotation must be finished first, or none has started.
+    #[error("{0}")]
+    Rotation(&'static str),
+    /// Sealed with another installation's key, or damaged.
+    #[error(
+        "sealed with the key {sealed}, but this installation's key is {ours}: was the key file replaced?"
+    )]
+    OtherKey { sealed: String, ours: String },
+    #[error("sealed text is damaged")]
+    Damaged,
+}
+
+pub struct Keyring {
+    /// Seals and signs.
+    current: Keys,
+    /// Old keys and the next one, which only open.
+    others: Vec<Keys>,
+    fingerprints: [u8; KEY_BYTES],
+}
+
+/// The keys that derive from one key of the file.
+struct Keys {
+    id: String,
+    wrapping: LessSafeKey,
+    links: [u8; KEY_BYTES],
+    answers: [u8; KEY_BYTES],
+    codes: [u8; KEY_BYTES],
+    /// When it was replaced.
+    retired_at: Option<Timestamp>,
+}
+
+impl Keys {
+    fn new(key: &[u8; KEY_BYTES], retired_at: Option<Timestamp>) -> Self {
+        Self {
+            id: hex(&mac(key, b"pd key id")[..4]),
+            wrapping: cipher(&mac(key, b"pd wrapping key")),
+            links: mac(key, b"pd link key"),
+            answers: mac(key, b"pd answer key"),
+            codes: mac(key, b"pd code key"),
+            retired_at,
+        }
+    }
+}
+
+impl std::fmt::Debug for Keyring {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Keyring({})", self.current.id)
+    }
+}
+
+impl Keyring {
+    pub fn new(key: [u8; KEY_BYTES]) -> Self {
+        Self {
+            current: Keys::new(&key, None),
+            others: Vec::new(),
+            fingerprints: mac(&key, b"pd fingerprint key"),
+        }
+    }
+
+    pub fn load(path: &Path) -> Result<Self, Error> {
+        Ok(file::KeyFile::read(path)?.keyring())
+    }
+
+    /// Creates a key file durably; it must not exist yet.
+    pub fn create(path: &Path, ids: &dyn Ids) -> Result<Self, Error> {
+        if path.try_exists().map_err(|source| Error::File { path: path.to_owned(), source })? {
+            let source = io::ErrorKind::AlreadyExists.into();
+            return Err(Error::File { path: path.to_owned(), source });
+        }
+        let made = file::KeyFile::new(ids);
+        made.write(path)?;
+        Ok(made.keyring())
+    }
+
+    pub fn new_user_key(&self, ids: &dyn Ids) -> SealedKey {
+        let mut key = [0; KEY_BYTES];
+        ids.fill(&mut key);
+        SealedKey(Arc::from(self.envelope(&self.current.wrapping, &key, ids)))
+    }
+
+    /// Seals a user's data. Fails if the user's key was sealed by another installation.
+    pub fn seal(&self, user: &SealedKey, plain: &str, ids: &dyn Ids) -> Result<Sealed, Error> {
+        let key = self.user_cipher(user)?;
+        Ok(Sealed {
+            text: Arc::from(self.envelope(&key, plain.as_bytes(), ids)),
+            fingerprint: self.fingerprint(plain),
+        })
+    }
+
+    /// Opens a user's data. Fails if it was sealed by another installation, or is damaged.
+    pub fn open(&self, user: &SealedKey, sealed: &Sealed) -> Result<String, Error> {
+        let key = self.user_cipher(user)?;
+        String::from_utf8(unseal(&key, &sealed.text)?).map_err(|_| Error::Damaged)
+    }
+
+    /// The same for equal texts, regardless of case and of space around them.
+    pub fn fingerprint(&self, plain: &str) -> Arc<str> {
+        let folded = plain.trim().to_lowercase();
+        Arc::from(hex(&mac(&self.fingerprints, folded.as_bytes())[..16]))
+    }
+
+    /// Seals a user's key again with the newest key of the file; `None`: it is already.
+    pub fn reseal(&self, user: &SealedKey, ids: &dyn Ids) -> Result<Option<SealedKey>, Error> {
+        if user.0.split_once('.').is_some_and(|(id, _)| id == self.current.id) {
+            return Ok(None);
+        }
+        let key = self.user_key(user)?;
+        Ok(Some(SealedKey(Arc::from(self.envelope(&self.current.wrapping, &key, ids)))))
+    }
+
+    fn user_key(&self, user: &SealedKey) -> Result<Vec<u8>, Error> {
+        let (id, _) = user.0.split_once('.').ok_or(Error::Damaged)?;
+        let keys = std::iter::once(&self.current).chain(&self.others).find(|keys| keys.id == id);
+        let keys =
+            keys.ok_or_else(|| Error::OtherKey { sealed: id.to_owned(), ours: self.current.id.clone() })?;
+        unseal(&keys.wrapping, &user.0)
+    }
+
+    fn user_cipher(&self, user: &SealedKey) -> Result<LessSafeKey, Error> {
+        let key: [u8; KEY_BYTES] = self.user_key(user)?.try_into().map_err(|_| Error::Damaged)?;
+        Ok(cipher(&key))
+    }
+
+    fn envelope(&self, key: &LessSafeKey, plain: &[u8], ids: &dyn Ids) -> String {
+        let mut nonce = [0; NONCE_LEN];
+        ids.fill(&mut nonce);
+        let mut text = plain.to_vec();
+        key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut text)
+            .expect("a few bytes are within the cipher's limit");
+        format!("{}.{}", self.current.id, STANDARD_NO_PAD.encode([&nonce[..], &text].concat()))
+    }
+}
+
+/// Opens what [`Keyring::envelope`] sealed. The id before the dot names the key of the file that was current then.
+fn unseal(key: &LessSafeKey, envelope: &str) -> Result<Vec<u8>, Error> {
+    let (_, text) = envelope.split_once('.').ok_or(Error::Damaged)?;
+    let bytes = STANDARD_NO_PAD.decode(text).map_err(|_| Error::Damaged)?;
+    let (nonce, text) = bytes.split_at_checked(NONCE_LEN).ok_or(Error::Damaged)?;
+    let nonce = Nonce::try_assume_unique_for_key(nonce).map_err(|_| Error::Damaged)?;
+    let mut text = text.to_vec();
+    let plain = key.open_in_place(nonce, Aad::empty(), &mut text).map_err(|_| Error::Damaged)?;
+    Ok(plain.to_vec())
+}
+
+fn cipher(key: &[u8; KEY_BYTES]) -> LessSafeKey {
+    LessSafeKey::new(UnboundKey::new(&AES_256_GCM, key).expect("the key has the cipher's length"))
+}
+
+fn mac(key: &[u8], message: &[u8]) -> [u8; 32] {
+    let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("a key of any length will do");
+    mac.update(message);
+    mac.finalize().into_bytes().into()
+}
+
+/// Lower-case hex.
+pub fn hex(bytes: &[u8]) -> String {
+    use std::fmt::Write as _;
+    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, byte| {
+        let _ = write!(text, "{byte:02x}");
+        text
+    })
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use pd_base::ids::SystemIds;
+
+    use super::*;
+
+    #[test]
+    fn seals_and_opens_with_the_users_key_only() {
+        let ring = Keyring::new([7; 32]);
+        let (ann, bob) = (ring.new_user_key(&SystemIds), ring.new_user_key(&SystemIds));
+        let sealed = ring.seal(&ann, "ann@example.org", &SystemIds).unwrap();
+        assert_eq!(ring.open(&ann, &sealed).unwrap(), "ann@example.org");
+        assert!(matches!(ring.open(&bob, &sealed), Err(Error::Damaged)));
+        assert!(matches!(Keyring::new([8; 32]).open(&ann, &sealed), Err(Error::OtherKey { .. })));
+        assert_eq!(sealed.fingerprint, ring.fingerprint(" Ann@Example.org"));
+        assert_ne!(sealed.fingerprint, ring.fingerprint("bob@example.org"));
+    }
+}

@@ -1,0 +1,30 @@
+//! Seals the secrets with which senders sign their requests.
+
+use data_encoding::HEXLOWER;
+use pd_base::ids::Ids;
+use pd_domain::service::SigningSecret;
+
+use super::{Error, Keyring, hex};
+
+const SECRET_BYTES_MAX: usize = 256;
+
+impl Keyring {
+    /// `None` for an empty text.
+    ///
+    /// # Errors
+    /// It is too long.
+    pub fn seal_signing_secret(&self, plain: &str, ids: &dyn Ids) -> Result<Option<SigningSecret>, String> {
+        let plain = plain.trim();
+        if plain.len() > SECRET_BYTES_MAX {
+            return Err(format!("a secret has at most {SECRET_BYTES_MAX} bytes"));
+        }
+        let key = self.new_user_key(ids);
+        // As hex, because fingerprints ignore letter case.
+        let text = self.seal(&key, &hex(plain.as_bytes()), ids).map_err(|error| error.to_string())?;
+        Ok((!plain.is_empty()).then_some(SigningSecret { key, text }))
+    }
+
+    pub fn open_signing_secret(&self, secret: &SigningSecret) -> Result<Vec<u8>, Error> {
+        HEXLOWER.decode(self.open(&secret.key, &secret.text)?.as_bytes()).map_err(|_| Error::Damaged)
+    }
+}

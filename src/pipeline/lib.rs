@@ -1,0 +1,18 @@
+//! The way of an event, from its acceptance to a message that is ready to be sent, and the jobs that keep this running.
+//!
+//! It knows no provider, no sender's format but Events v2, and no REST. It uses stores through their traits.
+//!
+//! Reading order: [`door`] and [`ingest`]; [`stage`], the loop in which [`incidents`] and [`notify`] run, which do not
+//! know each other; [`purge`] with [`pacer`]; [`overload`]; [`self_monitor`] and [`drill`].
+
+pub mod door;
+pub mod drill;
+pub mod incidents;
+pub mod ingest;
+pub mod keyring;
+pub mod notify;
+pub mod overload;
+pub mod pacer;
+pub mod purge;
+pub mod self_monitor;
+pub mod stage;

@@ -1,0 +1,163 @@
+//! One attempt to send a claim: waits for its turn, checks what is still needed, and sends once.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::within;
+use pd_base::mutants::{self, Mutant};
+use pd_domain::notify::NotificationId;
+use pd_domain::notify::input::AttemptOutcome;
+use pd_domain::notify::limits::PROVIDER_TIMEOUT_MAX;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::compose::{self, MessageContext, Recheck};
+use super::events::EventLoader;
+use super::recipient::Recipient;
+use super::send_capacity::SendPermit;
+use super::sender::{Claim, Deps};
+use super::transport::{self, Message, Transport};
+use crate::overload::RetryPermit;
+
+/// How often a state that is behind is checked again.
+const RECHECK_EVERY: Duration = Duration::from_millis(10);
+
+/// Extra time for a transport, which has its own timeout, before its attempt is abandoned.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// The limits that an attempt waits for.
+#[derive(Clone)]
+pub(super) struct Queues {
+    pub(super) destination: Arc<Semaphore>,
+    pub(super) channel: Arc<Semaphore>,
+}
+
+/// The outcomes of a claim; each of its notifications is in one of them.
+pub(super) struct ClaimResult {
+    pub(super) claim: Claim,
+    pub(super) permit: SendPermit,
+    pub(super) outcomes: Vec<(Vec<NotificationId>, AttemptOutcome)>,
+    /// The destination whose circuit breaker learns from the outcomes.
+    pub(super) destination: Option<String>,
+    /// Held until the outcome of a retry is known.
+    pub(super) retry: Option<RetryPermit>,
+}
+
+impl ClaimResult {
+    /// One outcome for the whole claim, without a provider.
+    pub(super) fn without_sending(claim: Claim, permit: SendPermit, outcome: AttemptOutcome) -> Self {
+        let outcomes = vec![(claim.ids().collect(), outcome)];
+        Self { claim, permit, outcomes, destination: None, retry: None }
+    }
+}
+
+/// Waits until the state includes the claim's pages; `false` if the claim's deadline passes first.
+pub(super) async fn wait_until_known(claim: &Claim, deps: &Deps) -> bool {
+    let known = async {
+        while !compose::includes_pages(&(deps.incidents)(), claim) {
+            deps.clock.sleep(RECHECK_EVERY).await;
+        }
+    };
+    within(&*deps.clock, time_left(claim, deps), known).await.is_some()
+}
+
+pub(super) async fn attempt(
+    claim: &Claim,
+    deps: &Deps,
+    transport: &dyn Transport,
+    queues: Queues,
+    events: &EventLoader,
+) -> Vec<(Vec<NotificationId>, AttemptOutcome)> {
+    let Some(_turn) = turn(claim, deps, queues).await else {
+        return vec![(claim.ids().collect(), deadline_passed())];
+    };
+    let state = (deps.incidents)();
+    let Recheck { needed, not_needed } = compose::recheck(&state, claim);
+    let not_needed = not_needed.into_iter().map(|(reason, ids)| (ids, AttemptOutcome::NotNeeded { reason }));
+    let mut outcomes: Vec<_> = not_needed.collect();
+    if needed.is_empty() {
+        return outcomes;
+    }
+    let ids = needed.iter().map(|needed| needed.id).collect();
+    let context = MessageContext { keyring: &deps.keyring, links: &deps.links };
+    let outcome = match Recipient::of_claim(&state, claim, &deps.keyring) {
+        Ok(Some(to)) => match compose::message(&state, claim, &needed, to, &context, deps.clock.now()) {
+            Some(mut message) => {
+                // Do not keep a state, which may be large, while a provider is slow.
+                drop(state);
+                if claim.contact.channel.spec().has_details {
+                    events.add_to(&mut message.about, &*deps.clock).await;
+                }
+                send(&message, claim, deps, transport).await
+            }
+            None => AttemptOutcome::NotTried {
+                after: Duration::ZERO,
+                reason: Arc::from("the account is not known"),
+            },
+        },
+        Err(error) => cannot_open(&error),
+        Ok(None) => {
+            AttemptOutcome::NotTried { after: Duration::ZERO, reason: Arc::from("the user is not known") }
+        }
+    };
+    outcomes.push((ids, outcome));
+    outcomes
+}
+
+async fn turn(
+    claim: &Claim,
+    deps: &Deps,
+    queues: Queues,
+) -> Option<(OwnedSemaphorePermit, OwnedSemaphorePermit)> {
+    let both = async {
+        // The destination first: waiting for a slow one must not occupy a place that others could use.
+        let destination = queues.destination.acquire_owned().await.ok()?;
+        Some((destination, queues.channel.acquire_owned().await.ok()?))
+    };
+    within(&*deps.clock, time_left(claim, deps), both).await.flatten()
+}
+
+async fn send(message: &Message, claim: &Claim, deps: &Deps, transport: &dyn Transport) -> AttemptOutcome {
+    if time_left(claim, deps).is_zero() {
+        return deadline_passed();
+    }
+    let limit = transport.timeout().saturating_add(GRACE).min(PROVIDER_TIMEOUT_MAX);
+    match within(&*deps.clock, limit, transport.send(message)).await {
+        Some(outcome) => outcome.into(),
+        None => {
+            let reason = format!("no answer within {} s", limit.as_secs());
+            AttemptOutcome::Unknown { reason: Arc::from(reason) }
+        }
+    }
+}
+
+/// Time left to start sending: by the wall clock, by which other processes judge the claim, and by monotonic time in
+/// case the wall clock was set back.
+fn time_left(claim: &Claim, deps: &Deps) -> Duration {
+    if mutants::is(Mutant::DeadlineIgnored) {
+        return PROVIDER_TIMEOUT_MAX;
+    }
+    let by_wall = claim.deadline.since(deps.clock.now());
+    by_wall.min(claim.give_up_at.saturating_sub(deps.clock.monotonic()))
+}
+
+/// The claim's deadline has passed: it must not be sent any more.
+pub(super) fn deadline_passed() -> AttemptOutcome {
+    let reason = Arc::from("this process was too busy to send it before its deadline");
+    AttemptOutcome::NotTried { after: Duration::ZERO, reason }
+}
+
+/// The key file is not the one that the address was sealed with.
+pub(super) fn cannot_open(error: &crate::keyring::Error) -> AttemptOutcome {
+    AttemptOutcome::Permanent { reason: Arc::from(format!("the address cannot be opened: {error}")) }
+}
+
+impl From<transport::Outcome> for AttemptOutcome {
+    fn from(outcome: transport::Outcome) -> Self {
+        match outcome {
+            transport::Outcome::Sent { receipt } => Self::Sent { receipt },
+            transport::Outcome::Retry { after, reason } => Self::Retry { after, reason },
+            transport::Outcome::Permanent { reason } => Self::Permanent { reason },
+            transport::Outcome::Unknown { reason } => Self::Unknown { reason },
+        }
+    }
+}

@@ -1,0 +1,297 @@
+//! Checks which notifications are still needed, and writes messages, both by the latest state of the incidents.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use pd_domain::channel::{Channel, Provider};
+use pd_domain::id::{IdKey, IncidentNumber, LongId, UserId};
+use pd_domain::incident::{Agent, CancelReason, Incident, Status};
+use pd_domain::incident_event::IncidentEvent;
+use pd_domain::incidents::state::State;
+use pd_domain::notify::NotificationId;
+use pd_domain::purpose::Purpose;
+use pd_domain::responder::{Reply, Responder};
+use pd_domain::shift_notice::ShiftNoticeKind;
+use pd_domain::user::Urgency;
+
+use super::recipient::Recipient;
+use super::sender::{Claim, Item};
+use super::transport::{AboutEntry, AboutIncident, AboutShift, Message};
+use super::why::why;
+use crate::keyring::Keyring;
+use crate::keyring::answers::AnswerGrant;
+use crate::keyring::links::LinkGrant;
+
+/// Creates the URLs of this installation.
+#[derive(Clone, Debug)]
+pub struct Links {
+    public_url: Arc<str>,
+}
+
+impl Links {
+    pub fn new(public_url: &str) -> Self {
+        Self { public_url: Arc::from(public_url.trim_end_matches('/')) }
+    }
+
+    pub(super) fn public_url(&self) -> Arc<str> {
+        Arc::clone(&self.public_url)
+    }
+
+    /// The signed URL of an incident's web page.
+    pub fn page(&self, number: IncidentNumber, pass: &LinkGrant, keyring: &Keyring) -> String {
+        format!("{}/i/{number}?s={}", self.public_url, keyring.sign_link(number, pass))
+    }
+
+    /// The URL of the page on which the owner of this token answers a message.
+    pub fn answer(&self, token: &str) -> String {
+        format!("{}/a/{token}", self.public_url)
+    }
+
+    /// The REST URL of an incident, by its `Q` id.
+    pub fn resource(&self, id: &str) -> String {
+        format!("{}/incidents/{id}", self.public_url)
+    }
+}
+
+/// Whether the state includes the claim's pages; otherwise it cannot say that they are not needed.
+pub(super) fn includes_pages(state: &State, claim: &Claim) -> bool {
+    let epoch = state.account.as_ref().map_or(0, |account| account.epoch);
+    claim.ids().all(|id| (epoch, state.pages_total) >= (id.page.epoch, id.page.n))
+}
+
+/// A notification that is still needed.
+pub(super) struct Needed {
+    pub(super) id: NotificationId,
+    /// `None`: a test, or a message about a shift.
+    pub(super) incident: Option<Arc<Incident>>,
+    pub(super) purpose: Purpose,
+}
+
+#[derive(Default)]
+pub(super) struct Recheck {
+    /// Those that ask for an answer first, and of them the most urgent.
+    pub(super) needed: Vec<Needed>,
+    pub(super) not_needed: Vec<(CancelReason, Vec<NotificationId>)>,
+}
+
+/// Checks which notifications of a claim are still needed.
+pub(super) fn recheck(state: &State, claim: &Claim) -> Recheck {
+    let mut recheck = Recheck::default();
+    for item in &claim.items {
+        match still_needed(state, claim, item) {
+            Ok(incident) => recheck.needed.push(Needed { id: item.id, incident, purpose: item.purpose }),
+            Err(reason) => match recheck.not_needed.iter_mut().find(|(why, _)| *why == reason) {
+                Some((_, ids)) => ids.push(item.id),
+                None => recheck.not_needed.push((reason, vec![item.id])),
+            },
+        }
+    }
+    recheck.needed.sort_by_key(|needed| {
+        let incident = needed.incident.as_ref();
+        incident.map(|incident| {
+            (Reverse((needed.purpose.asks(), incident.urgency == Urgency::High)), incident.number)
+        })
+    });
+    recheck
+}
+
+fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<Incident>>, CancelReason> {
+    if !item.purpose.is_about_incident() {
+        return Ok(None);
+    }
+    // A missing incident was resolved, and is in the archive.
+    let incident = state.incidents.get(&item.number).ok_or(CancelReason::Resolved)?;
+    match (item.purpose, &incident.status) {
+        (Purpose::Event(_) | Purpose::Post, _) => return Ok(Some(Arc::clone(incident))),
+        _ if mutants::is(Mutant::NoLastLook) => {}
+        (Purpose::StatusUpdate { .. } | Purpose::StatusChange, _) => {}
+        (_, Status::Resolved { .. }) => return Err(CancelReason::Resolved),
+        (Purpose::Responder, _) => {
+            let asked = |known: &Responder| known.user == claim.user && known.reply == Reply::Pending;
+            if !incident.responders.iter().any(asked) {
+                return Err(CancelReason::Answered);
+            }
+        }
+        (Purpose::Reminder, Status::Triggered) => return Err(CancelReason::Unacknowledged),
+        (Purpose::Reminder, Status::Acknowledged) | (_, Status::Triggered) => {}
+        (_, Status::Acknowledged) => return Err(CancelReason::Acknowledged),
+    }
+    let user = state.users.get(&claim.user).ok_or(CancelReason::ContactRemoved)?;
+    user.contact_method(claim.contact.id).ok_or(CancelReason::ContactRemoved)?;
+    Ok(Some(Arc::clone(incident)))
+}
+
+/// The key of a circuit breaker: the host of the address, or the name of its gateway; empty for channels with one
+/// provider.
+pub(super) fn destination(channel: Channel, address: &str) -> String {
+    if channel.spec().provider != Provider::PerAddress {
+        return String::new();
+    }
+    if channel == Channel::Gateway {
+        return address.split(':').next().unwrap_or_default().to_owned();
+    }
+    let url = pd_base::address::url(address).ok().and_then(|url| url::Url::parse(&url).ok());
+    let host = |url: &url::Url| {
+        Some(format!("{}:{}", url.host_str()?, url.port_or_known_default().unwrap_or_default()))
+    };
+    url.as_ref().and_then(host).unwrap_or_default()
+}
+
+pub(super) struct MessageContext<'a> {
+    pub(super) keyring: &'a Keyring,
+    pub(super) links: &'a Links,
+}
+
+/// Writes the message about `needed`, which must not be empty. `None`: the installation is not set up.
+pub(super) fn message(
+    state: &State,
+    claim: &Claim,
+    needed: &[Needed],
+    to: Recipient,
+    context: &MessageContext<'_>,
+    at: Timestamp,
+) -> Option<Message> {
+    let id_key = state.account.as_ref()?.id_key;
+    let pass = LinkGrant::new(at, state.links_revoked_at, false);
+    // The notification that was claimed first names the message, whatever comes first in its text.
+    let id = claim.ids().find(|id| needed.iter().any(|needed| needed.id == *id))?;
+    let token = |incidents| {
+        let grant = AnswerGrant::new(claim.contact.id, incidents, at, state.links_revoked_at);
+        state.users.contains_key(&claim.user).then(|| context.keyring.sign_answer(&grant))
+    };
+    // Whoever is only informed has no say in the incident.
+    let asked = needed.iter().filter(|it| it.purpose.asks());
+    let mut incidents: Vec<_> = asked.filter_map(|it| Some(it.incident.as_ref()?.number)).collect();
+    incidents.sort_unstable();
+    incidents.dedup();
+    // A token without incidents is that of a test.
+    let only_informs = incidents.is_empty() && needed.iter().any(|needed| needed.incident.is_some());
+    // Each part shows how its incident stands now, so one is enough.
+    let mut shown = BTreeSet::new();
+    let parts = needed.iter().filter_map(|needed| {
+        let number = needed.incident.as_ref()?.number;
+        if !shown.insert(number) && needed.purpose.informs() {
+            return None;
+        }
+        let about = about(state, needed, claim.user, (id_key, &pass), context)?;
+        let token = if needed.purpose.asks() { token(vec![number]) } else { None };
+        Some(AboutIncident { answer_url: token.map(|token| context.links.answer(&token)), ..about })
+    });
+    Some(Message {
+        may_repeat: claim.may_repeat,
+        token: if only_informs { None } else { token(incidents) },
+        code: contact_code(state, claim, needed, context.keyring, at),
+        is_shift_test: needed.iter().any(|needed| is_shift_test(state, claim.user, needed.purpose)),
+        shift: needed.first().and_then(|needed| about_shift(state, needed.purpose)),
+        about: parts.collect(),
+        ..to.blank_message(id, context.links, at)
+    })
+}
+
+/// A test by hand can be answered in place of a test page that was missed.
+fn is_shift_test(state: &State, user: UserId, purpose: Purpose) -> bool {
+    matches!(purpose, Purpose::Shift(notice) if notice.kind == ShiftNoticeKind::Test)
+        || (purpose == Purpose::Ping && state.unanswered_test(user).is_some())
+}
+
+fn about_shift(state: &State, purpose: Purpose) -> Option<AboutShift> {
+    let Purpose::Shift(notice) = purpose else { return None };
+    let schedule = state.schedules.get(&notice.schedule);
+    let shift = schedule.and_then(|schedule| state.resolve_schedule(schedule).shift(notice.at));
+    let next_user = shift.as_ref().and_then(|shift| state.users.get(&shift.on_call.user));
+    Some(AboutShift {
+        kind: notice.kind,
+        schedule_name: schedule.map_or_else(|| "(removed)".into(), |schedule| Arc::clone(&schedule.name)),
+        at: notice.at,
+        until: shift.map(|shift| shift.span.end).filter(|end| *end < Timestamp::MAX),
+        next_user: next_user.map(|user| Arc::clone(&user.name)),
+    })
+}
+
+/// The code for a contact method that nobody has confirmed yet, if this is a test of it.
+fn contact_code(
+    state: &State,
+    claim: &Claim,
+    needed: &[Needed],
+    keyring: &Keyring,
+    at: Timestamp,
+) -> Option<String> {
+    let method = state.users.get(&claim.user)?.contact_method(claim.contact.id)?;
+    let is_test = needed.iter().all(|needed| needed.purpose == Purpose::Ping);
+    (is_test && method.health.unverified)
+        .then(|| keyring.contact_code(method.id, &method.address.fingerprint, at))
+}
+
+pub(super) fn about(
+    state: &State,
+    needed: &Needed,
+    user: UserId,
+    (id_key, pass): (IdKey, &LinkGrant),
+    context: &MessageContext<'_>,
+) -> Option<AboutIncident> {
+    let incident = needed.incident.as_ref()?;
+    let id = id_key.encode(LongId::Incident(incident.number));
+    let gone = || Arc::from("(removed)");
+    let name_of = |user| state.users.get(&user).map_or_else(gone, |user| Arc::clone(&user.name));
+    let entry = |event: IncidentEvent| {
+        let entry = incident.log_entry(event.entry)?;
+        let agent = match entry.agent {
+            Agent::User(user) => Some(name_of(user)),
+            Agent::Integration(_) | Agent::Service(_) | Agent::Account => None,
+        };
+        Some(AboutEntry {
+            id: id_key.encode(LongId::LogEntry(incident.number, event.entry)),
+            entry: entry.clone(),
+            agent_name: agent,
+            responder: event.responder(entry).map(|user| (user, name_of(user))),
+        })
+    };
+    Some(AboutIncident {
+        self_url: context.links.resource(&id),
+        html_url: context.links.page(incident.number, pass, context.keyring),
+        answer_url: None,
+        id,
+        service_name: state.services.get(&incident.service).map_or_else(gone, |s| Arc::clone(&s.name)),
+        policy_name: state.policies.get(&incident.policy).map_or_else(gone, |p| Arc::clone(&p.name)),
+        teams: state.teams.referrers(incident.policy).map(|team| (team.id, Arc::clone(&team.name))).collect(),
+        assignees: incident.assignments.iter().map(|a| (a.user, name_of(a.user))).collect(),
+        entry: match needed.purpose {
+            Purpose::Event(event) => entry(event),
+            _ => None,
+        },
+        purpose: needed.purpose,
+        explanation: why(state, needed.purpose, incident, user),
+        events: Vec::new(),
+        incident: Arc::clone(incident),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_webhooks_host_and_port_are_its_destination() {
+        for (channel, address, expected) in [
+            (Channel::Webhook, "https://hooks.example.org/a?b=c", "hooks.example.org:443"),
+            (Channel::Webhook, "http://127.0.0.1:8080/x", "127.0.0.1:8080"),
+            (Channel::Webhook, "not a url", ""),
+            (Channel::Email, "ann@example.org", ""),
+            (Channel::Gateway, "matrix:!room:example.org", "matrix"),
+        ] {
+            assert_eq!(destination(channel, address), expected, "{address}");
+        }
+    }
+
+    #[test]
+    fn links_lead_below_the_public_url() {
+        let (links, keyring) = (Links::new("https://pd.example.org/"), Keyring::new([1; 32]));
+        let (number, pass) = (IncidentNumber(7), LinkGrant::new(Timestamp::EPOCH, Timestamp::EPOCH, false));
+        let signature = keyring.sign_link(number, &pass);
+        assert_eq!(links.page(number, &pass, &keyring), format!("https://pd.example.org/i/7?s={signature}"));
+        assert_eq!(links.resource("Q1"), "https://pd.example.org/incidents/Q1");
+    }
+}

@@ -1,0 +1,118 @@
+//! Adds events' details to messages. A message that would have to wait for them goes without.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures_util::{StreamExt as _, stream};
+use pd_base::clock::{Clock, within};
+use pd_domain::event::EventAddress;
+use pd_domain::incident::StoredEvent;
+use pd_domain::incident_event::EventType;
+use pd_domain::purpose::Purpose;
+use pd_store::journal;
+
+use super::transport::AboutIncident;
+use crate::door::RawEvents;
+
+/// How long a message waits for its events.
+const WAIT_MAX: Duration = Duration::from_secs(1);
+/// How long no message waits for events after a timeout.
+const PAUSE_AFTER_TIMEOUT: Duration = Duration::from_secs(30);
+const PER_INCIDENT_MAX: usize = 5;
+/// Maximum number of events that are read for a message: one about a storm must not add to it.
+const PER_MESSAGE_MAX: usize = 10;
+const READS: usize = 8;
+
+/// Reads events as they were received.
+#[async_trait]
+pub trait EventSource: Send + Sync + 'static {
+    /// The event at this address; `None` if it was deleted.
+    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, journal::Error>;
+}
+
+#[async_trait]
+impl EventSource for RawEvents {
+    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, journal::Error> {
+        Self::event(self, address).await
+    }
+}
+
+/// Loads the events of messages. By default it has no source and loads none.
+#[derive(Default)]
+pub struct EventLoader {
+    source: Option<Arc<dyn EventSource>>,
+    /// Until when nothing is read, in milliseconds of monotonic time.
+    paused_until: AtomicU64,
+}
+
+impl EventLoader {
+    pub fn of(source: Arc<dyn EventSource>) -> Self {
+        Self { source: Some(source), paused_until: AtomicU64::new(0) }
+    }
+
+    /// Adds events to what a message is about, as far as they arrive in time.
+    pub(super) async fn add_to(&self, about: &mut [AboutIncident], clock: &dyn Clock) {
+        let Some(source) = &self.source else { return };
+        if millis(clock.monotonic()) < self.paused_until.load(Ordering::Relaxed) {
+            return;
+        }
+        let told = about.iter().enumerate().filter(|(_, it)| has_details(it.purpose));
+        let wanted: Vec<(usize, EventAddress)> = told
+            .flat_map(|(index, it)| {
+                it.incident
+                    .most_relevant_alerts(PER_INCIDENT_MAX)
+                    .into_iter()
+                    .map(move |alert| (index, alert.latest))
+            })
+            .take(PER_MESSAGE_MAX)
+            .collect();
+        let mut read = Vec::new();
+        let reading = async {
+            let mut events = stream::iter(wanted)
+                .enumerate()
+                .map(async |(place, (index, address))| (place, index, source.event(address).await))
+                .buffer_unordered(READS);
+            while let Some((place, index, event)) = events.next().await {
+                match event {
+                    Ok(Some(event)) => read.push((place, index, event)),
+                    Ok(None) => {}
+                    Err(error) => tracing::warn!(%error, "message sent without the details of an event"),
+                }
+            }
+        };
+        if within(clock, WAIT_MAX, reading).await.is_none() {
+            tracing::warn!("message sent without the details of its events: the store timed out");
+            self.paused_until.store(millis(clock.monotonic() + PAUSE_AFTER_TIMEOUT), Ordering::Relaxed);
+        }
+        read.sort_by_key(|(place, ..)| *place);
+        for (_, index, event) in read {
+            about[index].events.push(event);
+        }
+    }
+}
+
+/// Whether a message contains the details of events: a status update contains what is new, and an event about an
+/// incident is short, except for the first.
+fn has_details(purpose: Purpose) -> bool {
+    match purpose {
+        Purpose::StatusUpdate { .. } | Purpose::Ping | Purpose::StatusChange | Purpose::Shift(_) => false,
+        Purpose::Event(event) => event.what == EventType::Triggered,
+        Purpose::Triggered
+        | Purpose::Escalated
+        | Purpose::Unacknowledged
+        | Purpose::Reassigned
+        | Purpose::Reopened
+        | Purpose::Responder
+        | Purpose::Post
+        | Purpose::Reminder => true,
+    }
+}
+
+fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,75 @@
+//! Messages include the events that arrive in time, and wait for no others.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use crate::notify::fixture;
+use std::sync::atomic::AtomicUsize;
+
+use super::*;
+use pd_base::clock::VirtualClock;
+use pd_base::time::Timestamp;
+
+/// Answers for even positions at once, and for odd ones never.
+#[derive(Default)]
+struct Half(AtomicUsize);
+
+#[async_trait]
+impl EventSource for Half {
+    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, journal::Error> {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        if !address.seq.is_multiple_of(2) {
+            std::future::pending::<()>().await;
+        }
+        Ok(Some(StoredEvent { address, accepted_at: Timestamp::from_millis(0), body: "{}".into() }))
+    }
+}
+
+fn about(positions: &[u64]) -> AboutIncident {
+    let mut about = fixture::about(7, "disk full");
+    let incident = Arc::make_mut(&mut about.incident);
+    let alert = incident.alerts[0].clone();
+    incident.alerts = positions
+        .iter()
+        .map(|seq| {
+            let mut alert = alert.clone();
+            alert.latest.seq = *seq;
+            alert
+        })
+        .collect();
+    about
+}
+
+fn positions(about: &AboutIncident) -> Vec<u64> {
+    about.events.iter().map(|event| event.address.seq).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_does_not_come_in_time_is_left_out_and_not_waited_for_again() {
+    let (source, clock) = (Arc::new(Half::default()), VirtualClock::new(Timestamp::from_millis(0)));
+    let events = EventLoader::of(Arc::clone(&source) as Arc<dyn EventSource>);
+    let mut all = [about(&[2, 4]), about(&[6])];
+    events.add_to(&mut all, &clock).await;
+    assert_eq!((positions(&all[0]), positions(&all[1])), (vec![2, 4], vec![6]));
+    assert_eq!(clock.monotonic(), Duration::ZERO);
+
+    let mut late = [about(&[2, 3, 4])];
+    events.add_to(&mut late, &clock).await;
+    assert_eq!((clock.monotonic(), positions(&late[0])), (WAIT_MAX, vec![2, 4]));
+    let asked = source.0.load(Ordering::Relaxed);
+    let mut next = [about(&[2])];
+    events.add_to(&mut next, &clock).await;
+    assert_eq!((clock.monotonic(), source.0.load(Ordering::Relaxed)), (WAIT_MAX, asked));
+    clock.sleep(PAUSE_AFTER_TIMEOUT).await;
+    events.add_to(&mut next, &clock).await;
+    assert_eq!(positions(&next[0]), [2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_storm_reads_a_few_events_and_a_status_update_none() {
+    let (source, clock) = (Arc::new(Half::default()), VirtualClock::new(Timestamp::from_millis(0)));
+    let events = EventLoader::of(Arc::clone(&source) as Arc<dyn EventSource>);
+    let mut storm = vec![about(&[2; 100]); 100];
+    storm[0].purpose = Purpose::StatusUpdate { entry: 1 };
+    events.add_to(&mut storm, &clock).await;
+    let read: Vec<_> = storm.iter().map(|about| about.events.len()).take(6).collect();
+    assert_eq!((read, source.0.load(Ordering::Relaxed)), (vec![0, 5, 5, 0, 0, 0], PER_MESSAGE_MAX));
+}

@@ -1,0 +1,122 @@
+//! A sample message for the tests of channels.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use pd_domain::event::{DedupKey, EventAddress, EventExcerpt, Severity};
+use pd_domain::id::{IdKey, IncidentNumber, IntegrationId, LongId};
+use pd_domain::incident::{Agent, Alert, Assignment, Escalation, Incident, PageId, Status};
+use pd_domain::notify::NotificationId;
+use pd_domain::purpose::Purpose;
+use pd_domain::user::Urgency;
+use uuid::Uuid;
+
+use crate::notify::transport::{AboutIncident, Message};
+
+const OPENED: Timestamp = Timestamp::from_millis(1_767_596_400_250);
+
+/// A page about one incident, to Ann.
+pub fn message() -> Message {
+    Message {
+        id: NotificationId { page: PageId { epoch: 0, n: 12 }, n: 0 },
+        user: "PANN001".parse().expect("an id"),
+        user_name: "Ann Ångström".into(),
+        zone: Zone::named_or_utc("Europe/Berlin"),
+        address: "ann@example.com".to_owned(),
+        secret: None,
+        headers: Vec::new(),
+        may_repeat: false,
+        token: Some("tokenofall".to_owned()),
+        code: None,
+        is_shift_test: false,
+        shift: None,
+        is_short: false,
+        text: None,
+        public_url: "https://pd.example.com".into(),
+        at: OPENED,
+        about: vec![about(7, "disk full on db1")],
+    }
+}
+
+/// An incident that was opened by one alert.
+pub fn about(number: u64, title: &str) -> AboutIncident {
+    let number = IncidentNumber(number);
+    let id = IdKey([1, 2]).encode(LongId::Incident(number));
+    let user = "PANN001".parse().expect("an id");
+    AboutIncident {
+        purpose: Purpose::Triggered,
+        explanation: None,
+        events: Vec::new(),
+        incident: Arc::new(incident(number, title)),
+        service_name: "Shop".into(),
+        policy_name: "default".into(),
+        teams: Vec::new(),
+        assignees: vec![(user, "Ann Ångström".into())],
+        entry: None,
+        self_url: format!("https://pd.example.com/incidents/{id}"),
+        html_url: format!("https://pd.example.com/i/{number}?key=abc&x=1"),
+        answer_url: Some("https://pd.example.com/a/tokenofone".to_owned()),
+        id,
+    }
+}
+
+fn incident(number: IncidentNumber, title: &str) -> Incident {
+    let integration: IntegrationId = "PINT001".parse().expect("an id");
+    Incident {
+        number,
+        title: title.into(),
+        service: "PSERV01".parse().expect("an id"),
+        urgency: Urgency::High,
+        priority: None,
+        policy: "PPOL001".parse().expect("an id"),
+        incident_key: None,
+        details: None,
+        status: Status::Triggered,
+        created_at: OPENED,
+        updated_at: OPENED,
+        status_changed_at: OPENED,
+        status_changed_by: Agent::Integration(integration),
+        assignments: vec![Assignment { user: "PANN001".parse().expect("an id"), at: OPENED }],
+        acknowledgements: Vec::new(),
+        escalation: Escalation::default(),
+        unacknowledge_at: None,
+        snoozed: false,
+        remind_at: None,
+        hand_over_at: None,
+        auto_resolve_at: None,
+        urgency_change: None,
+        responders: Vec::new(),
+        subscribers: Vec::new(),
+        acted: None,
+        hold: None,
+        group: None,
+        alerts: vec![alert(integration, title)],
+        timeline: Vec::new(),
+        revision: 1,
+    }
+}
+
+fn alert(integration: IntegrationId, title: &str) -> Alert {
+    let event = EventAddress { door: Uuid::nil(), seq: 1, index: 0 };
+    Alert {
+        integration,
+        dedup_key: DedupKey("db1/disk".into()),
+        digest: EventExcerpt {
+            summary: title.into(),
+            source: "db1".into(),
+            severity: Severity::Critical,
+            component: Some("postgres".into()),
+            group: None,
+            class: Some("disk".into()),
+        },
+        resolved_at: None,
+        created_at: OPENED,
+        first: event,
+        latest: event,
+        latest_at: OPENED,
+        events: 1,
+        moved: None,
+        amended: None,
+    }
+}

@@ -1,0 +1,68 @@
+//! Results of this process's sending, per channel. They can be read at any time.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use pd_domain::channel::Channel;
+use pd_domain::notify::input::AttemptOutcome;
+
+/// Counts since this process started.
+#[derive(Debug)]
+pub struct Metrics(BTreeMap<Channel, Counters>);
+
+#[derive(Debug, Default)]
+struct Counters {
+    sent: AtomicU64,
+    failed: AtomicU64,
+    unknown: AtomicU64,
+    postponed: AtomicU64,
+    cancelled: AtomicU64,
+}
+
+/// Counts of one channel; a bundle counts once.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Counts {
+    /// Accepted by the provider.
+    pub sent: u64,
+    /// Refused permanently.
+    pub failed: u64,
+    /// Possibly accepted.
+    pub unknown: u64,
+    /// Not accepted or not sent, and to be retried.
+    pub postponed: u64,
+    /// Not needed any more when it was to be sent.
+    pub cancelled: u64,
+}
+
+impl Default for Metrics {
+    fn default() -> Self {
+        Self(Channel::ALL.iter().map(|channel| (*channel, Counters::default())).collect())
+    }
+}
+
+impl Metrics {
+    pub fn counts(&self) -> impl Iterator<Item = (Channel, Counts)> {
+        self.0.iter().map(|(channel, counters)| {
+            let counts = Counts {
+                sent: counters.sent.load(Relaxed),
+                failed: counters.failed.load(Relaxed),
+                unknown: counters.unknown.load(Relaxed),
+                postponed: counters.postponed.load(Relaxed),
+                cancelled: counters.cancelled.load(Relaxed),
+            };
+            (*channel, counts)
+        })
+    }
+
+    pub(super) fn count(&self, channel: Channel, outcome: &AttemptOutcome) {
+        let Some(counters) = self.0.get(&channel) else { return };
+        let counter = match outcome {
+            AttemptOutcome::Sent { .. } => &counters.sent,
+            AttemptOutcome::Permanent { .. } => &counters.failed,
+            AttemptOutcome::Unknown { .. } => &counters.unknown,
+            AttemptOutcome::Retry { .. } | AttemptOutcome::NotTried { .. } => &counters.postponed,
+            AttemptOutcome::NotNeeded { .. } => &counters.cancelled,
+        };
+        counter.fetch_add(1, Relaxed);
+    }
+}

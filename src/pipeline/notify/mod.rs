@@ -1,0 +1,25 @@
+//! The notify stage: plans the notifications of pages, claims them, sends each once, and records the outcomes.
+//!
+//! Reading order: [`transport`], the trait that channels implement; [`compose`], which writes messages; [`breaker`],
+//! [`send_capacity`] and [`metrics`], the limits and counts; [`sender`], the task that sends, one attempt at a time;
+//! [`updates`], the task that changes what was sent.
+
+mod attempt;
+pub mod breaker;
+pub mod compose;
+mod deferred;
+pub mod events;
+#[cfg(any(test, feature = "testing"))]
+pub mod fixture;
+pub mod metrics;
+pub mod preview;
+mod recipient;
+pub mod send_capacity;
+pub mod sender;
+pub mod stage;
+mod stage_progress;
+pub mod transport;
+pub mod updates;
+mod why;
+
+pub use stage_progress::stage_progress;

@@ -1,0 +1,140 @@
+//! Who gets a message: a user, a team channel, or an object that subscribes to events.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use pd_domain::channel::Channel;
+use pd_domain::id::UserId;
+use pd_domain::incidents::state::State;
+use pd_domain::notify::NotificationId;
+use pd_domain::purpose::Purpose;
+use pd_domain::sealed::Sealed;
+use pd_domain::subscriber::{Endpoint, Subscriber};
+use pd_domain::user::User;
+
+use super::compose::Links;
+use super::sender::Claim;
+use super::transport::Message;
+use crate::keyring::{self, Keyring};
+
+/// Names the object whose subscription a message belongs to, as in PagerDuty.
+const SUBSCRIPTION_HEADER: &str = "x-webhook-subscription";
+
+pub(super) struct Recipient {
+    id: UserId,
+    name: Arc<str>,
+    zone: Zone,
+    pub(super) address: String,
+    /// Proves the sender there.
+    secret: Option<String>,
+    headers: Vec<(Arc<str>, String)>,
+    wants_short: bool,
+}
+
+impl Recipient {
+    /// Opens the latest address of the claim's contact method, or that of the page if the method has another type by now.
+    /// `None`: the recipient was deleted.
+    pub(super) fn of_claim(
+        state: &State,
+        claim: &Claim,
+        keyring: &Keyring,
+    ) -> Result<Option<Self>, keyring::Error> {
+        let Some(user) = state.users.get(&claim.user) else {
+            return Self::of_object(state, claim.user, keyring);
+        };
+        let latest =
+            user.contact_method(claim.contact.id).filter(|method| method.channel == claim.contact.channel);
+        let (address, secret) = latest.map_or((&claim.contact.address, &claim.contact.secret), |method| {
+            (&method.address, &method.secret)
+        });
+        let address = match latest.and_then(|method| method.country_code) {
+            Some(code) => format!("+{code}{}", keyring.open(&user.key, address)?),
+            None => keyring.open(&user.key, address)?,
+        };
+        Ok(Some(Self {
+            secret: secret.as_ref().map(|secret| keyring.open(&user.key, secret)).transpose()?,
+            wants_short: latest.is_some_and(|method| method.send_short_email),
+            ..Self::of_user(user, address)
+        }))
+    }
+
+    pub(super) fn of_user(user: &User, address: String) -> Self {
+        Self {
+            id: user.id,
+            name: Arc::clone(&user.name),
+            zone: Zone::named_or_utc(&user.time_zone),
+            address,
+            secret: None,
+            headers: Vec::new(),
+            wants_short: false,
+        }
+    }
+
+    /// A team channel or a subscription; `None`: there is none with this id.
+    pub(super) fn of_object(
+        state: &State,
+        id: UserId,
+        keyring: &Keyring,
+    ) -> Result<Option<Self>, keyring::Error> {
+        let Some(subscriber) = state.subscriber(id.0) else { return Ok(None) };
+        let Endpoint { key, address, headers, secret, .. } = subscriber.endpoint();
+        let is_team = state.team_channels.contains_key(&id.0);
+        let own = (!is_team).then(|| Ok((Arc::from(SUBSCRIPTION_HEADER), id.to_string())));
+        let header = |(name, value): &(Arc<str>, Sealed)| Ok((Arc::clone(name), keyring.open(key, value)?));
+        // A team channel has the time zone of whoever set the installation up.
+        let founder = state.account.as_ref().and_then(|account| state.users.get(&account.fallback_user));
+        Ok(Some(Self {
+            id,
+            name: subscriber.name().into(),
+            zone: founder
+                .filter(|_| is_team)
+                .map_or_else(Zone::utc, |user| Zone::named_or_utc(&user.time_zone)),
+            address: keyring.open(key, address)?,
+            secret: secret.as_ref().map(|secret| keyring.open(key, secret)).transpose()?,
+            headers: own
+                .into_iter()
+                .chain(headers.iter().map(header))
+                .collect::<Result<_, keyring::Error>>()?,
+            wants_short: false,
+        }))
+    }
+
+    /// A message that says nothing yet.
+    pub(super) fn blank_message(self, id: NotificationId, links: &Links, at: Timestamp) -> Message {
+        Message {
+            id,
+            user: self.id,
+            user_name: self.name,
+            zone: self.zone,
+            address: self.address,
+            secret: self.secret,
+            headers: self.headers,
+            may_repeat: false,
+            token: None,
+            code: None,
+            is_shift_test: false,
+            shift: None,
+            is_short: self.wants_short,
+            text: None,
+            public_url: links.public_url(),
+            at,
+            about: Vec::new(),
+        }
+    }
+}
+
+/// Why a claim's recipient gets nothing any more, unless it is a user.
+pub(super) fn unsubscribed(state: &State, claim: &Claim, now: Timestamp) -> Option<&'static str> {
+    let is_all = |purpose| claim.items.iter().all(|item| item.purpose == purpose);
+    let endpoint = state.subscriber(claim.user.0).map(Subscriber::endpoint);
+    if claim.contact.channel != Channel::Subscription {
+        return (is_all(Purpose::Post) && endpoint.is_none()).then_some("the team channel was deleted");
+    }
+    match endpoint {
+        None => Some("the subscription was deleted"),
+        Some(endpoint) if is_all(Purpose::Ping) || endpoint.is_on(now) => None,
+        Some(endpoint) if endpoint.active => Some("too many messages before it were given up"),
+        Some(_) => Some("the subscription was disabled"),
+    }
+}

@@ -1,0 +1,163 @@
+//! Limits how many notifications are claimed and sent at a time.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::SeqCst};
+use std::time::Duration;
+
+use pd_domain::channel::{Channel, SendLimits};
+
+/// With a fast provider, as much is claimed as it can send in this time: each claim has to be durable first, which may
+/// take longer than sending. It is a small part of a claim's deadline.
+const AHEAD: Duration = Duration::from_secs(2);
+
+/// Period over which a channel's rate is measured.
+const WINDOW: Duration = Duration::from_millis(500);
+
+/// Shared by the stage, which claims, and the task, which sends.
+#[derive(Debug)]
+pub(super) struct SendCapacity {
+    channels: BTreeMap<Channel, Usage>,
+    closed: AtomicBool,
+}
+
+#[derive(Debug, Default)]
+struct Usage {
+    claimed: AtomicUsize,
+    /// Messages sent since `measured_from`, and a second in the window before.
+    sent: AtomicUsize,
+    per_second: AtomicUsize,
+    /// Monotonic milliseconds.
+    measured_from: AtomicU64,
+    /// Monotonic milliseconds, plus 1; 0: the channel's circuit is closed.
+    open_until: AtomicU64,
+}
+
+impl SendCapacity {
+    pub(super) fn new() -> Self {
+        let channels = Channel::ALL.iter().map(|channel| (*channel, Usage::default())).collect();
+        Self { channels, closed: AtomicBool::new(false) }
+    }
+
+    /// How many more may be claimed. While a channel's circuit is open: none, and then one at a time.
+    pub(super) fn free(&self, channel: Channel, now: Duration) -> usize {
+        let Some(usage) = self.channels.get(&channel).filter(|_| !self.closed.load(SeqCst)) else { return 0 };
+        let claimed = usage.claimed.load(SeqCst);
+        match usage.open_until.load(SeqCst) {
+            0 => usage.max(channel.spec().limits, now).saturating_sub(claimed),
+            until if millis(now) >= until && claimed == 0 => 1,
+            _ => 0,
+        }
+    }
+
+    /// Whether the channel's circuit is closed, so that due notifications only wait for their turn.
+    pub(super) fn is_circuit_closed(&self, channel: Channel) -> bool {
+        self.channels.get(&channel).is_some_and(|usage| usage.open_until.load(SeqCst) == 0)
+    }
+
+    /// Counts sent messages, and measures their rate.
+    pub(super) fn note_sent(&self, channel: Channel, messages: usize, now: Duration) {
+        let Some(usage) = self.channels.get(&channel) else { return };
+        // Only one task calls this, so nothing comes between these steps.
+        let sent = usage.sent.fetch_add(messages, SeqCst) + messages;
+        let took = millis(now).saturating_sub(usage.measured_from.load(SeqCst));
+        if took >= millis(WINDOW) {
+            let per_second = u64::try_from(sent).unwrap_or(u64::MAX).saturating_mul(1000) / took;
+            usage.per_second.store(usize::try_from(per_second).unwrap_or(usize::MAX), SeqCst);
+            usage.sent.store(0, SeqCst);
+            usage.measured_from.store(millis(now), SeqCst);
+        }
+    }
+
+    /// Stops this process from claiming more.
+    pub(super) fn close(&self) {
+        self.closed.store(true, SeqCst);
+    }
+
+    pub(super) fn acquire(self: &Arc<Self>, channel: Channel) -> SendPermit {
+        if let Some(usage) = self.channels.get(&channel) {
+            usage.claimed.fetch_add(1, SeqCst);
+        }
+        SendPermit { capacity: Arc::clone(self), channel }
+    }
+
+    pub(super) fn note_circuit(&self, channel: Channel, open_until: Option<Duration>) {
+        if let Some(usage) = self.channels.get(&channel) {
+            usage.open_until.store(open_until.map_or(0, millis), SeqCst);
+        }
+    }
+}
+
+impl Usage {
+    fn max(&self, limits: SendLimits, now: Duration) -> usize {
+        // A rate that was measured long ago, before a pause, means nothing.
+        let old = millis(now).saturating_sub(self.measured_from.load(SeqCst)) > 10 * millis(WINDOW);
+        let per_second = if old { 0 } else { self.per_second.load(SeqCst) };
+        per_second
+            .saturating_mul(usize::try_from(AHEAD.as_secs()).unwrap_or(usize::MAX))
+            .clamp(limits.claimed, limits.claimed_max)
+    }
+}
+
+/// Never 0.
+fn millis(at: Duration) -> u64 {
+    u64::try_from(at.as_millis()).unwrap_or(u64::MAX - 1) + 1
+}
+
+/// Releases its place on drop.
+#[derive(Debug)]
+pub(super) struct SendPermit {
+    capacity: Arc<SendCapacity>,
+    channel: Channel,
+}
+
+impl Drop for SendPermit {
+    fn drop(&mut self) {
+        if let Some(usage) = self.capacity.channels.get(&self.channel) {
+            usage.claimed.fetch_sub(1, SeqCst);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn places_are_counted_and_given_back() {
+        let capacity = Arc::new(SendCapacity::new());
+        let free = |ms| capacity.free(Channel::Email, Duration::from_millis(ms));
+        assert_eq!(free(0), 16);
+        let permits: Vec<_> = (0..20).map(|_| capacity.acquire(Channel::Email)).collect();
+        assert_eq!(free(0), 0);
+        drop(permits);
+        assert_eq!(free(0), 16);
+        capacity.note_circuit(Channel::Email, Some(Duration::from_millis(500)));
+        assert_eq!((free(499), free(500)), (0, 1));
+        let probe = capacity.acquire(Channel::Email);
+        assert_eq!(free(600), 0);
+        drop(probe);
+        capacity.note_circuit(Channel::Email, None);
+        assert_eq!(free(600), 16);
+        capacity.close();
+        assert_eq!(free(600), 0);
+    }
+
+    #[test]
+    fn where_a_provider_is_quick_more_may_be_claimed_if_it_can_tell_repetitions() {
+        for (channel, per_second, expected) in [
+            (Channel::Webhook, 10, 256),
+            (Channel::Webhook, 200, 400),
+            (Channel::Webhook, 100_000, 1024),
+            (Channel::Email, 100_000, 16),
+        ] {
+            let capacity = SendCapacity::new();
+            let free = |ms| capacity.free(channel, Duration::from_millis(ms));
+            for tenth in 1..=100 {
+                capacity.note_sent(channel, per_second / 10, Duration::from_millis(100 * tenth));
+            }
+            assert!(free(10_000).abs_diff(expected) <= 5, "{channel:?} {per_second}: {}", free(10_000));
+            assert_eq!(free(16_000), channel.spec().limits.claimed, "{channel:?}: that was long ago");
+        }
+    }
+}

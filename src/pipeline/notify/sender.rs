@@ -1,0 +1,426 @@
+//! The task that sends what this process has claimed, and reports the outcomes.
+//!
+//! A claim is passed to the task only after its append was confirmed, and is sent at most once. Every claim gets an
+//! outcome, unless the process ends first: then the claim's deadline settles it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::SharedClock;
+use pd_base::ids::SharedIds;
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use pd_domain::channel::{Channel, Provider};
+use pd_domain::id::{IncidentNumber, UserId};
+use pd_domain::incidents;
+use pd_domain::incidents::fact::PageContact;
+use pd_domain::notify::input::{AttemptOutcome, Input};
+use pd_domain::notify::limits::CLAIM_DEADLINE;
+use pd_domain::notify::state::State;
+use pd_domain::notify::{Fact, NotificationId};
+use pd_domain::purpose::Purpose;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::{JoinError, JoinSet};
+use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
+
+use super::attempt::{self, ClaimResult, Queues};
+use super::breaker::Breaker;
+use super::compose::{self, Links};
+use super::events::EventLoader;
+use super::metrics::Metrics;
+use super::recipient::{Recipient, unsubscribed};
+use super::send_capacity::{SendCapacity, SendPermit};
+use super::transport::Transport;
+use crate::keyring::Keyring;
+use crate::overload::RetryBudget;
+
+/// Maximum number of destinations that are remembered; more only while they are busy or their circuit is open.
+const DESTINATIONS_MAX: usize = 4096;
+
+/// Retries that their channel's budget postpones are spread over this additional time.
+const RETRY_SPREAD: Duration = Duration::from_secs(10);
+
+/// Reads the latest state of the incidents that this process knows.
+pub type NewestIncidents = Arc<dyn Fn() -> Arc<incidents::state::State> + Send + Sync>;
+
+pub struct Deps {
+    /// Id of this process in claims.
+    pub process: Uuid,
+    pub clock: SharedClock,
+    pub ids: SharedIds,
+    pub keyring: Arc<Keyring>,
+    pub links: Links,
+    /// For checking what is still needed.
+    pub incidents: NewestIncidents,
+    /// By channel. Notifications for other channels fail.
+    pub transports: BTreeMap<Channel, Arc<dyn Transport>>,
+}
+
+/// One notification of a claim.
+#[derive(Clone, Copy)]
+pub(super) struct Item {
+    pub(super) id: NotificationId,
+    pub(super) number: IncidentNumber,
+    pub(super) purpose: Purpose,
+}
+
+/// Notifications that this process has claimed, for one contact method of one user.
+pub(super) struct Claim {
+    /// In order of claiming; the first names the message.
+    pub(super) items: Vec<Item>,
+    pub(super) user: UserId,
+    pub(super) contact: PageContact,
+    pub(super) may_repeat: bool,
+    /// Whether any of it was tried before.
+    pub(super) retry: bool,
+    pub(super) deadline: Timestamp,
+    /// The latest time of the deadline, in monotonic time.
+    pub(super) give_up_at: Duration,
+}
+
+impl Claim {
+    pub(super) fn ids(&self) -> impl Iterator<Item = NotificationId> {
+        self.items.iter().map(|item| item.id)
+    }
+
+    /// Builds the claim of these ids from the state; `None` if the state knows none of them.
+    fn read(ids: &[NotificationId], deadline: Timestamp, state: &State, monotonic: Duration) -> Option<Self> {
+        let known =
+            |id: &NotificationId| Some((*id, state.notifications.get(id)?, state.pages.get(&id.page)?));
+        let known: Vec<_> = ids.iter().filter_map(known).collect();
+        let (_, message, page) = known.first()?;
+        Some(Self {
+            items: known
+                .iter()
+                .map(|(id, _, page)| Item { id: *id, number: page.number, purpose: page.purpose })
+                .collect(),
+            user: page.user,
+            contact: message.contact.clone(),
+            may_repeat: known.iter().any(|(_, message, page)| message.may_repeat || page.may_repeat),
+            // This attempt is counted already.
+            retry: known.iter().any(|(_, message, _)| message.attempts > 1),
+            deadline,
+            give_up_at: monotonic + CLAIM_DEADLINE,
+        })
+    }
+}
+
+/// The stage's handle of the task. Its methods do not wait.
+#[derive(Clone)]
+pub struct Sender {
+    process: Uuid,
+    clock: SharedClock,
+    capacity: Arc<SendCapacity>,
+    metrics: Arc<Metrics>,
+    /// The channels that have a provider here.
+    providers: Arc<BTreeSet<Channel>>,
+    claims: mpsc::Sender<(Claim, SendPermit)>,
+}
+
+impl Sender {
+    /// What this process could send now. It must be part of every batch that is decided.
+    pub fn offer(&self) -> Input {
+        let now = self.clock.monotonic();
+        let channels = Channel::ALL.iter().map(|channel| (*channel, self.capacity.free(*channel, now)));
+        Input::Capacity { process: self.process, channels: channels.collect(), leaves: Arc::default() }
+    }
+
+    /// How many messages this process could send now on this channel.
+    pub(super) fn capacity(&self, channel: Channel) -> usize {
+        self.capacity.free(channel, self.clock.monotonic())
+    }
+
+    /// Whether the channel's circuit is closed, so that notifications only wait for their turn.
+    pub(super) fn is_circuit_closed(&self, channel: Channel) -> bool {
+        self.capacity.is_circuit_closed(channel)
+    }
+
+    /// Whether there is a provider for this channel; claims for another one fail.
+    pub(super) fn has_provider(&self, channel: Channel) -> bool {
+        self.providers.contains(&channel)
+    }
+
+    pub(super) fn process(&self) -> Uuid {
+        self.process
+    }
+
+    pub(super) fn now(&self) -> Timestamp {
+        self.clock.now()
+    }
+
+    /// Sends what these facts claim. Must be called only after this process's append of them was confirmed; `state`
+    /// includes them.
+    pub fn claimed(&self, facts: &[Fact], state: &State) {
+        for fact in facts {
+            let Fact::NotificationsClaimed { ids, process, deadline, .. } = fact else { continue };
+            if *process != self.process {
+                continue;
+            }
+            let Some(claim) = Claim::read(ids, *deadline, state, self.clock.monotonic()) else { continue };
+            let permit = self.capacity.acquire(claim.contact.channel);
+            if let Err(error) = self.claims.try_send((claim, permit)) {
+                // Only if the task has ended. The claims' deadlines settle them.
+                tracing::error!(%error, ?ids, "claimed messages cannot be sent");
+            }
+        }
+    }
+
+    pub fn metrics(&self) -> &Arc<Metrics> {
+        &self.metrics
+    }
+}
+
+pub struct Task {
+    deps: Arc<Deps>,
+    capacity: Arc<SendCapacity>,
+    metrics: Arc<Metrics>,
+    claims: mpsc::Receiver<(Claim, SendPermit)>,
+    attempts: JoinSet<Step>,
+    channels: BTreeMap<Channel, Arc<Semaphore>>,
+    destinations: BTreeMap<(Channel, String), Destination>,
+    /// Limit the retries of each channel to a small share of what is sent.
+    budgets: BTreeMap<Channel, RetryBudget>,
+    events: Arc<EventLoader>,
+}
+
+struct Destination {
+    queue: Arc<Semaphore>,
+    circuit: Breaker,
+}
+
+/// The result of a spawned task.
+enum Step {
+    /// The state includes the claim's pages now.
+    Known(Claim, SendPermit),
+    Done(ClaimResult),
+}
+
+pub fn sender(deps: Deps) -> (Sender, Task) {
+    // Never full: fewer claims are allowed, and one decision claims no more than there is capacity for.
+    let queue_len = Channel::ALL.iter().map(|channel| 2 * channel.spec().limits.claimed_max).sum();
+    let (claims, claimed) = mpsc::channel(queue_len);
+    let (capacity, metrics) = (Arc::new(SendCapacity::new()), Arc::new(Metrics::default()));
+    let sender = Sender {
+        process: deps.process,
+        clock: Arc::clone(&deps.clock),
+        capacity: Arc::clone(&capacity),
+        metrics: Arc::clone(&metrics),
+        providers: Arc::new(deps.transports.keys().copied().collect()),
+        claims,
+    };
+    let queue = |channel: &Channel| (*channel, Arc::new(Semaphore::new(channel.spec().limits.sending)));
+    let task = Task {
+        deps: Arc::new(deps),
+        capacity,
+        metrics,
+        claims: claimed,
+        attempts: JoinSet::new(),
+        channels: Channel::ALL.iter().map(queue).collect(),
+        destinations: BTreeMap::new(),
+        budgets: BTreeMap::new(),
+        events: Arc::default(),
+    };
+    (sender, task)
+}
+
+impl Task {
+    /// Adds the details of events to messages.
+    #[must_use]
+    pub fn with_events(self, events: EventLoader) -> Self {
+        Self { events: Arc::new(events), ..self }
+    }
+
+    /// Sends until `shutdown`. Then nothing more is claimed, and open claims are finished, which takes at most a
+    /// claim's deadline and the longest timeout. `outcomes` leads to the stage, which must run until then.
+    pub async fn run(mut self, outcomes: mpsc::Sender<Input>, shutdown: CancellationToken) {
+        let (mut closing, mut stage_lives) = (false, true);
+        while !(closing && self.claims.is_empty() && self.attempts.is_empty()) {
+            tokio::select! {
+                biased;
+                () = shutdown.cancelled(), if !closing => {
+                    closing = true;
+                    self.capacity.close();
+                }
+                Some(step) = self.attempts.join_next() => self.step(step, &outcomes).await,
+                claim = self.claims.recv(), if stage_lives => match claim {
+                    Some((claim, permit)) => {
+                        if let Some(done) = self.begin(claim, permit) {
+                            self.finish(done, &outcomes).await;
+                        }
+                    }
+                    // Wait for what is being sent; polling the closed channel again would spin.
+                    None => (closing, stage_lives) = (true, false),
+                },
+            }
+        }
+    }
+
+    async fn step(&mut self, step: Result<Step, JoinError>, outcomes: &mpsc::Sender<Input>) {
+        let done = match step {
+            Ok(Step::Done(done)) => Some(done),
+            Ok(Step::Known(claim, permit)) => self.begin(claim, permit),
+            Err(error) => {
+                // The outcome is unknown; the claim's deadline records that in time.
+                tracing::error!(%error, "sending a message failed unexpectedly");
+                None
+            }
+        };
+        if let Some(done) = done {
+            self.finish(done, outcomes).await;
+        }
+    }
+
+    /// Starts an attempt to send a claim, or returns the outcome if that is known at once.
+    fn begin(&mut self, claim: Claim, permit: SendPermit) -> Option<ClaimResult> {
+        let channel = claim.contact.channel;
+        let Some(transport) = self.deps.transports.get(&channel).map(Arc::clone) else {
+            return Some(ClaimResult::without_sending(claim, permit, no_provider(channel)));
+        };
+        let deps = Arc::clone(&self.deps);
+        let state = (deps.incidents)();
+        if !compose::includes_pages(&state, &claim) {
+            self.attempts.spawn(async move {
+                if attempt::wait_until_known(&claim, &deps).await {
+                    Step::Known(claim, permit)
+                } else {
+                    Step::Done(ClaimResult::without_sending(claim, permit, attempt::deadline_passed()))
+                }
+            });
+            return None;
+        }
+        let now = self.deps.clock.monotonic();
+        if let Some(reason) = unsubscribed(&state, &claim, self.deps.clock.now()) {
+            let outcome = AttemptOutcome::Permanent { reason: Arc::from(reason) };
+            return Some(ClaimResult::without_sending(claim, permit, outcome));
+        }
+        let destination = match Recipient::of_claim(&state, &claim, &deps.keyring) {
+            Ok(Some(to)) => compose::destination(channel, &to.address),
+            Err(error) => {
+                return Some(ClaimResult::without_sending(claim, permit, attempt::cannot_open(&error)));
+            }
+            // The recheck decides what that means.
+            Ok(None) => String::new(),
+        };
+        let budget = self.budgets.entry(channel).or_default();
+        let retry = if claim.retry { budget.begin(now) } else { None };
+        if claim.retry && retry.is_none() && !mutants::is(Mutant::RetryWithoutBudget) {
+            let after = budget.wait(now) + self.deps.ids.jitter(RETRY_SPREAD);
+            let reason = Arc::from("too many messages of this channel are being tried again");
+            return Some(ClaimResult::without_sending(
+                claim,
+                permit,
+                AttemptOutcome::NotTried { after, reason },
+            ));
+        }
+        let queues = match self.admit(channel, &destination) {
+            Ok(queues) => queues,
+            Err(after) => {
+                let reason = Arc::from("the receiver is not responding; retrying later");
+                return Some(ClaimResult::without_sending(
+                    claim,
+                    permit,
+                    AttemptOutcome::NotTried { after, reason },
+                ));
+            }
+        };
+        let events = Arc::clone(&self.events);
+        self.attempts.spawn(async move {
+            let outcomes = attempt::attempt(&claim, &deps, &*transport, queues, &events).await;
+            Step::Done(ClaimResult { claim, permit, outcomes, destination: Some(destination), retry })
+        });
+        None
+    }
+
+    fn admit(&mut self, channel: Channel, destination: &str) -> Result<Queues, Duration> {
+        let now = self.deps.clock.monotonic();
+        self.forget_destinations(now);
+        let key = (channel, destination.to_owned());
+        let destination = self.destinations.entry(key).or_insert_with(|| Destination {
+            queue: Arc::new(Semaphore::new(channel.spec().limits.per_destination)),
+            circuit: Breaker::default(),
+        });
+        destination.circuit.admit(now)?;
+        let queue = Arc::clone(&destination.queue);
+        self.channels
+            .get(&channel)
+            .map(|channel| Queues { destination: queue, channel: Arc::clone(channel) })
+            .ok_or(Duration::ZERO)
+    }
+
+    /// Limits the number of destinations: drops those that are idle and whose circuit is closed.
+    fn forget_destinations(&mut self, now: Duration) {
+        if self.destinations.len() >= DESTINATIONS_MAX {
+            let busy = |d: &Destination| Arc::strong_count(&d.queue) > 1;
+            let left_alone = |d: &Destination| d.circuit.open_until().is_some_and(|until| until > now);
+            self.destinations.retain(|_, destination| busy(destination) || left_alone(destination));
+        }
+    }
+
+    async fn finish(&mut self, done: ClaimResult, outcomes: &mpsc::Sender<Input>) {
+        let ClaimResult { claim, permit, outcomes: results, destination, retry } = done;
+        let channel = claim.contact.channel;
+        if let Some(destination) = destination {
+            self.note_circuit((channel, destination), &results);
+        }
+        drop(retry);
+        // Before the outcomes, so that the stage, which they wake, sees the free capacity.
+        drop(permit);
+        for (ids, outcome) in results {
+            self.metrics.count(channel, &outcome);
+            if matches!(outcome, AttemptOutcome::Sent { .. }) {
+                self.capacity.note_sent(channel, 1, self.deps.clock.monotonic());
+            }
+            let (process, chance) = (self.deps.process, self.deps.ids.random());
+            if outcomes.send(Input::Outcome { ids, process, outcome, chance }).await.is_err() {
+                tracing::warn!("the outcome of a message is lost: the stage has stopped");
+            }
+        }
+    }
+
+    fn note_circuit(&mut self, key: (Channel, String), results: &[(Vec<NotificationId>, AttemptOutcome)]) {
+        let now = self.deps.clock.monotonic();
+        let budget = self.budgets.entry(key.0).or_default();
+        for (_, outcome) in results {
+            match outcome {
+                AttemptOutcome::Sent { .. } | AttemptOutcome::Permanent { .. } => budget.succeeded(now),
+                AttemptOutcome::Retry { .. } | AttemptOutcome::Unknown { .. } => budget.failed(now),
+                AttemptOutcome::NotTried { .. } | AttemptOutcome::NotNeeded { .. } => {}
+            }
+        }
+        let Some(destination) = self.destinations.get_mut(&key) else { return };
+        let circuit = &mut destination.circuit;
+        let asked = results.iter().map(|(_, outcome)| outcome);
+        let one_provider = key.0.spec().provider != Provider::PerAddress;
+        // If it defers one message, it works, and may accept the others.
+        let puts_off =
+            |o: &AttemptOutcome| one_provider && matches!(o, AttemptOutcome::Retry { after: Some(_), .. });
+        let answered = asked.clone().any(|o| {
+            matches!(o, AttemptOutcome::Sent { .. } | AttemptOutcome::Permanent { .. }) || puts_off(o)
+        });
+        let silent =
+            asked.clone().any(|o| matches!(o, AttemptOutcome::Retry { .. } | AttemptOutcome::Unknown { .. }));
+        match (answered, silent) {
+            (true, _) => circuit.succeeded(),
+            (false, true) => circuit.failed(now),
+            (false, false) => circuit.not_sent(now),
+        }
+        if one_provider {
+            // While its circuit is open, nothing needs to be claimed.
+            self.capacity.note_circuit(key.0, circuit.open_until());
+        }
+        // Attempts that still run hold the queue.
+        if circuit.is_fresh() && Arc::strong_count(&destination.queue) == 1 {
+            self.destinations.remove(&key);
+        }
+    }
+}
+
+fn no_provider(channel: Channel) -> AttemptOutcome {
+    let reason = Arc::from(format!("no provider for {} is configured", channel.spec().label));
+    AttemptOutcome::Permanent { reason }
+}
+
+#[cfg(test)]
+mod tests;

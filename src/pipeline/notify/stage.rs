@@ -1,0 +1,186 @@
+//! The notify stage for the shared loop: what it consumes, and what happens once a claim is durable.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_domain::incidents;
+use pd_domain::notify::input::Input;
+use pd_domain::notify::snapshot::{self, Record};
+use pd_domain::notify::state::State;
+use pd_domain::notify::{Fact, NotificationId, decide, evolve};
+use pd_domain::user::Channel;
+use pd_store::journal::{Entry, JournalName, Seq};
+use tokio::sync::watch;
+
+use super::deferred::Deferred;
+use super::sender::Sender;
+use crate::stage::{Error, InputPosition, Lane, Lanes, SourceInput, Stage, WakeReason, Wakeup, filter_facts};
+
+pub struct Notify {
+    sender: Sender,
+    /// Wakes the incidents stage.
+    incidents: Wakeup,
+    /// Nothing is sent before this is known and the state has reached it.
+    epoch: watch::Receiver<Option<u32>>,
+    /// What others are to try first; `None`: there are no others.
+    deferred: Option<Deferred>,
+}
+
+impl Notify {
+    /// `sender` gets what the stage claims, and `incidents` is woken after every append of facts. Nothing is claimed
+    /// before the state has reached `epoch`: what a restored backup had planned may have been sent already.
+    pub fn new(sender: Sender, incidents: Wakeup, epoch: u32) -> Self {
+        Self { sender, incidents, epoch: watch::channel(Some(epoch)).1, deferred: None }
+    }
+
+    /// For an epoch that is not known yet: until it is, nothing is sent.
+    #[must_use]
+    pub fn with_pending_epoch(mut self, epoch: watch::Receiver<Option<u32>>) -> Self {
+        self.epoch = epoch;
+        self
+    }
+
+    /// For several processes: what this one could not send is deferred to the others, for this long from when it is due
+    /// again. That must be longer than they need to take over.
+    #[must_use]
+    pub fn with_peers(mut self, leave_for: Duration) -> Self {
+        self.deferred = Some(Deferred::new(self.sender.process(), leave_for));
+        self
+    }
+
+    /// The notifications that this process defers to others at present.
+    fn deferred_ids(&self) -> BTreeSet<NotificationId> {
+        self.deferred.as_ref().map(|left| left.current(self.sender.now())).unwrap_or_default()
+    }
+
+    fn may_send(&self, state: &State) -> bool {
+        self.epoch.borrow().is_some_and(|epoch| state.epoch >= epoch)
+    }
+}
+
+impl Stage for Notify {
+    type State = State;
+    type Fact = Fact;
+    type Input = Input;
+    type Record = Record;
+
+    fn decide(state: &State, batch: &[Input], now: Timestamp) -> (Vec<Fact>, State) {
+        let decision = decide::decide(state, batch, now);
+        (decision.facts, decision.state)
+    }
+
+    fn evolve(state: &mut State, fact: &Fact) {
+        evolve(state, fact);
+    }
+
+    fn records(state: &State) -> Box<dyn Iterator<Item = Record> + Send + '_> {
+        Box::new(snapshot::records(state))
+    }
+
+    fn restore(records: &mut dyn Iterator<Item = Record>) -> State {
+        snapshot::restore(records)
+    }
+
+    fn next_due(&self, state: &State) -> Option<Timestamp> {
+        state.next_due()
+    }
+
+    /// One queue per channel that has due notifications and free capacity.
+    fn lanes(&self, state: &State) -> Vec<Lane> {
+        if !self.may_send(state) {
+            return Vec::new();
+        }
+        let (leaves, now) = (self.deferred_ids(), self.sender.now());
+        let lane = |channel: &Channel| {
+            let first = state.next_claim(*channel, &leaves, now)?;
+            (self.sender.capacity(*channel) > 0).then(|| Lane {
+                name: channel.name(),
+                due: first.at,
+                head: head(first.id),
+                last_choice: !self.sender.has_provider(*channel),
+            })
+        };
+        Channel::ALL.iter().filter_map(lane).collect()
+    }
+
+    /// The oldest notification that is due on a channel whose circuit is closed, whether there is capacity or not.
+    fn waiting_since(&self, state: &State) -> Option<Timestamp> {
+        if !self.may_send(state) {
+            return None;
+        }
+        let leaves = self.deferred_ids();
+        let sends = Channel::ALL.iter().filter(|channel| self.sender.is_circuit_closed(**channel));
+        sends.filter_map(|channel| Some(state.first_send(*channel, &leaves)?.at)).min()
+    }
+
+    fn lane_of(state: &State, fact: &Fact) -> Option<&'static str> {
+        let Fact::NotificationsClaimed { ids, .. } = fact else { return None };
+        let message = state.notifications.get(ids.first()?)?;
+        Some(message.contact.channel.name())
+    }
+
+    fn journal(&self) -> JournalName {
+        JournalName::notify()
+    }
+
+    fn sources(&self, _: &State) -> Vec<JournalName> {
+        vec![JournalName::incidents()]
+    }
+
+    fn goes_first(&self, _: &JournalName) -> bool {
+        true
+    }
+
+    fn read(&self, log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
+        let facts = filter_facts(log, seq, entry, incidents::fact::FactName::concerns_notify)?;
+        let arrival =
+            |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Incidents) };
+        Ok(facts.into_iter().map(arrival).collect())
+    }
+
+    /// A page that cannot be planned becomes one without notifications: it reaches nobody, so its incident escalates at
+    /// once.
+    fn quarantine(&self, _: &InputPosition, input: &Input, _: Arc<str>) -> Option<Input> {
+        match input {
+            Input::Incidents(incidents::fact::Fact::UserPaged(page)) => {
+                let mut page = page.clone();
+                page.steps.clear();
+                page.spare.clear();
+                Some(Input::Incidents(incidents::fact::Fact::UserPaged(page)))
+            }
+            Input::Incidents(_) | Input::Capacity { .. } | Input::Outcome { .. } => None,
+        }
+    }
+
+    fn drained(&self, _: &State, _: &[JournalName]) -> Vec<Input> {
+        Vec::new()
+    }
+
+    fn extra_inputs(&mut self, state: &State, lanes: &Lanes) -> Vec<Input> {
+        let Input::Capacity { process, mut channels, .. } = self.sender.offer() else { return Vec::new() };
+        if !self.may_send(state) {
+            return Vec::new();
+        }
+        for (channel, capacity) in &mut channels {
+            *capacity = if lanes.has(channel.name()) { *capacity } else { 0 };
+        }
+        vec![Input::Capacity { process, channels, leaves: Arc::new(self.deferred_ids()) }]
+    }
+
+    fn on_appended(&mut self, facts: &[Fact], state: &Arc<State>) {
+        self.sender.claimed(facts, state);
+        if let Some(left) = &mut self.deferred {
+            left.appended(facts, self.sender.now());
+        }
+        if !facts.is_empty() {
+            self.incidents.wake(WakeReason::OtherStage);
+        }
+    }
+}
+
+/// Unique for each notification.
+fn head(id: NotificationId) -> u128 {
+    (u128::from(id.page.epoch) << 96) | (u128::from(id.page.n) << 32) | u128::from(id.n)
+}

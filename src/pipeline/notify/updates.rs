@@ -1,0 +1,264 @@
+//! Changes messages that were sent already, so that they show how their incidents stand now.
+//!
+//! The incidents' timelines name each message, so nothing else is stored. An update can be repeated: each process makes it, and
+//! one that starts repeats the latest.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use imbl::ordmap::DiffItem;
+use pd_base::clock::{SharedClock, within};
+use pd_base::time::Timestamp;
+use pd_domain::channel::Channel;
+use pd_domain::id::{ContactMethodId, IncidentNumber, UserId};
+use pd_domain::incident::{Incident, LogEntry, LogEntryKind, NotifyOutcome, PageId, Status};
+use pd_domain::incidents::state::State;
+use pd_domain::notify::NotificationId;
+use pd_domain::purpose::{Audience, Purpose};
+use pd_domain::responder::{Reply, Responder};
+use tokio::sync::watch;
+
+use super::compose::{self, Links, MessageContext, Needed};
+use super::events::EventLoader;
+use super::recipient::Recipient;
+use super::transport::{Message, SentMessages, Updated};
+use super::why;
+use crate::keyring::Keyring;
+use crate::keyring::answers::AnswerGrant;
+use crate::keyring::links::LinkGrant;
+
+/// Changes within this time are shown together: an answer changes an incident several times.
+const ROUND_MIN: Duration = Duration::from_millis(200);
+/// Maximum number of messages that are changed at the same time.
+const ROUND_MESSAGES_MAX: usize = 4;
+/// The pause after a failure, if the provider requests none.
+const RETRY_PAUSE: Duration = Duration::from_secs(10);
+/// How long a message is tried.
+const RETRY_AGE_MAX: Duration = Duration::from_secs(3600);
+/// After a start, changes this long before the latest one are shown again: the process may have ended before that.
+const REPEATED_TIME: Duration = Duration::from_secs(60);
+
+pub struct Deps {
+    pub incidents: watch::Receiver<Arc<State>>,
+    pub keyring: Arc<Keyring>,
+    pub links: Links,
+    pub clock: SharedClock,
+    pub events: EventLoader,
+    /// Those whose messages can be changed.
+    pub channels: BTreeMap<Channel, Arc<dyn SentMessages>>,
+}
+
+/// The channel and the provider's name for the message.
+type MessageKey = (Channel, Arc<str>);
+
+/// A message in the timelines.
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct SentMessage {
+    user: UserId,
+    contact_method: ContactMethodId,
+    sent_at: Timestamp,
+    /// In order.
+    incidents: Vec<IncidentNumber>,
+}
+
+/// An update that is to be made; both times are monotonic.
+#[derive(Clone, Copy, Debug)]
+struct Due {
+    since: Duration,
+    next: Duration,
+}
+
+/// Follows the incidents, for ever. Waits without any work while none of them changes.
+pub async fn run(deps: Deps) {
+    if deps.channels.is_empty() {
+        return;
+    }
+    let mut incidents = deps.incidents.clone();
+    let mut known = Arc::new(State::default());
+    let mut due: BTreeMap<MessageKey, Due> = BTreeMap::new();
+    loop {
+        let state = Arc::clone(&incidents.borrow_and_update());
+        let now = deps.clock.monotonic();
+        for key in
+            outdated(&known, &state).into_iter().filter(|(channel, _)| deps.channels.contains_key(channel))
+        {
+            due.insert(key, Due { since: now, next: now });
+        }
+        known = state;
+        round(&deps, &known, &mut due).await;
+
+        deps.clock.sleep(ROUND_MIN).await;
+        let changed = incidents.changed();
+        match due.values().map(|due| due.next).min() {
+            Some(next) => {
+                let pause = next.saturating_sub(deps.clock.monotonic());
+                within(&*deps.clock, pause, changed).await;
+            }
+            None if changed.await.is_err() => return,
+            None => {}
+        }
+    }
+}
+
+/// Changes the first messages that are due.
+async fn round(deps: &Deps, state: &State, due: &mut BTreeMap<MessageKey, Due>) {
+    let now = deps.clock.monotonic();
+    let mut ready: Vec<_> =
+        due.iter().filter(|(_, due)| due.next <= now).map(|(key, due)| (due.since, key.clone())).collect();
+    ready.sort();
+    ready.truncate(ROUND_MESSAGES_MAX);
+    if ready.is_empty() {
+        return;
+    }
+    let sent = sent_messages(state);
+    let updates = ready.into_iter().map(async |(since, key)| {
+        let updated = match (deps.channels.get(&key.0), sent.get(&key)) {
+            (Some(provider), Some(sent)) => match message(deps, state, sent) {
+                Some(mut message) => {
+                    deps.events.add_to(&mut message.about, &*deps.clock).await;
+                    provider.update(&key.1, &message).await
+                }
+                None => Updated::Finally,
+            },
+            // Its incidents are in the archive.
+            _ => Updated::Finally,
+        };
+        (since, key, updated)
+    });
+    for (since, key, updated) in join_all(updates).await {
+        let now = deps.clock.monotonic();
+        match updated {
+            Updated::Later { after } if now.saturating_sub(since) < RETRY_AGE_MAX => {
+                let next = now + after.unwrap_or(RETRY_PAUSE);
+                due.insert(key.clone(), Due { since, next });
+                // The provider's limit is for all of them.
+                if after.is_some() {
+                    let same = due.iter_mut().filter(|((channel, _), _)| *channel == key.0);
+                    same.for_each(|(_, due)| due.next = due.next.max(next));
+                }
+            }
+            Updated::Later { .. } | Updated::Finally => {
+                due.remove(&key);
+            }
+        }
+    }
+}
+
+/// The messages that show something else than the new state.
+fn outdated(old: &State, new: &State) -> Vec<MessageKey> {
+    let latest = new.incidents.values().map(|incident| incident.updated_at).max().unwrap_or(Timestamp::EPOCH);
+    let is_outdated = |item: &DiffItem<'_, '_, IncidentNumber, Arc<Incident>>| match item {
+        DiffItem::Add(_, incident) => latest.since(incident.status_changed_at) < REPEATED_TIME,
+        DiffItem::Update { old: (_, old), new: (_, new) } => {
+            // A message that was written before a change may have its outcome after it.
+            let is_late = new.status != Status::Triggered && receipts(new).count() > receipts(old).count();
+            is_late || look(old) != look(new)
+        }
+        DiffItem::Remove(..) => false,
+    };
+    let changed = old.incidents.diff(&new.incidents).filter(is_outdated).filter_map(|item| match item {
+        DiffItem::Add(_, incident) | DiffItem::Update { new: (_, incident), .. } => Some(incident),
+        DiffItem::Remove(..) => None,
+    });
+    changed.flat_map(|incident| receipts(incident).map(|(key, _)| key)).collect()
+}
+
+/// What messages show of an incident, besides the details of its events.
+fn look(incident: &Incident) -> impl PartialEq + '_ {
+    (&incident.status, &incident.acknowledgements, &incident.assignments, incident.urgency, &incident.title)
+}
+
+/// The messages about an incident that a provider accepted.
+fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessage)> + '_ {
+    incident.timeline.iter().filter_map(|entry| {
+        let (user, contact_method, channel, outcome) = match &entry.what {
+            LogEntryKind::Notified { user, channel, contact_method, outcome } => {
+                (*user, *contact_method, channel, outcome)
+            }
+            LogEntryKind::Informed { to: Audience::TeamChannel { id, .. }, channel, outcome } => {
+                (UserId(*id), ContactMethodId(*id), channel, outcome)
+            }
+            _ => return None,
+        };
+        let NotifyOutcome::Sent { receipt } = outcome else { return None };
+        let sent = SentMessage { user, contact_method, sent_at: entry.at, incidents: vec![incident.number] };
+        Some(((*channel, Arc::clone(receipt)), sent))
+    })
+}
+
+/// All messages that the timelines name, with all their incidents.
+fn sent_messages(state: &State) -> BTreeMap<MessageKey, SentMessage> {
+    let mut all: BTreeMap<MessageKey, SentMessage> = BTreeMap::new();
+    for (key, sent) in state.incidents.values().flat_map(|incident| receipts(incident)) {
+        match all.get_mut(&key) {
+            Some(known) => known.incidents.extend(sent.incidents),
+            None => {
+                all.insert(key, sent);
+            }
+        }
+    }
+    all
+}
+
+/// The message as it would be written now.
+fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
+    let id_key = state.account.as_ref()?.id_key;
+    let pass = LinkGrant::new(sent.sent_at, state.links_revoked_at, false);
+    let context = MessageContext { keyring: &deps.keyring, links: &deps.links };
+    // Only new messages have ids.
+    let id = NotificationId { page: PageId { epoch: 0, n: 0 }, n: 0 };
+    let blank = |to: Recipient| to.blank_message(id, &deps.links, deps.clock.now());
+    if let Some(team) = Recipient::of_object(state, sent.user, &deps.keyring).ok()? {
+        let about = sent.incidents.iter().filter_map(|number| {
+            let needed =
+                Needed { id, incident: state.incidents.get(number).cloned(), purpose: Purpose::Post };
+            compose::about(state, &needed, sent.user, (id_key, &pass), &context)
+        });
+        return Some(Message { about: about.collect(), ..blank(team) });
+    }
+    let user = state.users.get(&sent.user)?;
+    let token = |incidents| {
+        let grant = AnswerGrant { contact_method: sent.contact_method, incidents, sent_at: sent.sent_at };
+        deps.keyring.sign_answer(&grant)
+    };
+    let address =
+        user.contact_method(sent.contact_method).map(|it| deps.keyring.open(&user.key, &it.address));
+    let address = address.transpose().ok()??;
+    // Whoever only subscribes to status updates has no say in the incident, and keeps their text.
+    let responds = |number: &&IncidentNumber| {
+        let incident = state.incidents.get(*number);
+        incident.is_some_and(|incident| has_responded(incident, sent.user))
+    };
+    let incidents: Vec<_> = sent.incidents.iter().filter(responds).copied().collect();
+    if incidents.is_empty() {
+        return None;
+    }
+    let about = incidents.iter().filter_map(|number| {
+        let incident = Arc::clone(state.incidents.get(number)?);
+        let explanation = why::status(state, &incident);
+        let is_asked = |it: &Responder| it.user == sent.user && it.reply == Reply::Pending;
+        let is_responder = incident.responders.iter().any(is_asked);
+        let purpose = if is_responder { Purpose::Responder } else { Purpose::Triggered };
+        let needed = Needed { id, incident: Some(incident), purpose };
+        let mut about = compose::about(state, &needed, sent.user, (id_key, &pass), &context)?;
+        about.explanation = explanation.or(about.explanation);
+        about.answer_url = Some(deps.links.answer(&token(vec![*number])));
+        Some(about)
+    });
+    Some(Message {
+        token: Some(token(incidents.clone())),
+        about: about.collect(),
+        ..blank(Recipient::of_user(user, address))
+    })
+}
+
+/// Whether the user was ever responsible for the incident, or asked to help.
+fn has_responded(incident: &Incident, user: UserId) -> bool {
+    let mut users = incident.timeline.iter().flat_map(LogEntry::users);
+    incident.responders.iter().any(|it| it.user == user) || users.any(|(it, responds)| responds && it == user)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,256 @@
+//! Inputs that were accepted and are not processed yet, by sender; and whether one more may be accepted.
+//!
+//! A door can be faster than the stages behind it. Then its backlog grows for as long as that lasts, and in the end
+//! everything in it is late. So no more may wait than the stages process within [`DELAY_MAX`], at the best speed of the
+//! last minute: a store that is slow for half a minute is no reason to reject events. While nothing has to wait, the
+//! speed only shows how much came, so many inputs are allowed.
+//!
+//! If nothing is processed at all, the stage's process or its store is down, and the door has to stay open meanwhile.
+//! So the limit applies only while there is progress. What arrives while there is none does not count: it will be late
+//! in any case, and rejecting what comes next would be a second failure.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use pd_domain::service::RoutingKey;
+
+use super::sender_quota::{QuotaExceeded, SenderQuota};
+use super::{Bound, PipelineProgress, StageProgress};
+
+/// How long an accepted input may have to wait, unless the stages have become slower since. A page is late after
+/// minutes. And while inputs continue at two thirds of the stages' speed, it takes twice as long until nothing has to
+/// wait any more, which should be less than a minute.
+const DELAY_MAX: Duration = Duration::from_secs(15);
+
+/// An input that waits for longer had to wait; below that, it is the usual latency.
+const WAITED: Duration = Duration::from_secs(2);
+
+/// Minimum time over which the speed is measured: the stages' progress shows in steps.
+const WINDOW: Duration = Duration::from_secs(5);
+
+/// A measured speed is ignored after this time.
+const MEMORY: Duration = Duration::from_secs(60);
+
+/// After this long without progress, nobody processes the inputs. It is less than [`DELAY_MAX`], so that inputs that
+/// arrive at the measured speed are accepted until then.
+const STALLED_AFTER: Duration = Duration::from_secs(10);
+
+/// Minimum limit, however slow the stages are: inputs that arrive together have to find space.
+const INPUTS_MIN: usize = 1024;
+
+/// Maximum limit, however fast the stages are: so many inputs are remembered.
+const INPUTS_MAX: usize = 64 << 10;
+
+/// Maximum number of remembered entries; if there are more, only every second is, then every fourth…
+const ENTRIES: usize = 32 << 10;
+
+/// Inputs that were accepted and are not processed yet, in the order in which they were stored.
+#[derive(Clone, Debug)]
+pub struct Backlog {
+    /// The limit while the speed of the stages is unknown.
+    unknown: usize,
+    /// The entries of the door's journal that are not processed.
+    entries: VecDeque<Stored>,
+    /// How many of the journal's entries one item stands for.
+    grain: usize,
+    progress: PipelineProgress,
+    /// The senders of the inputs that count, the oldest first.
+    senders: VecDeque<Option<RoutingKey>>,
+    quota: SenderQuota,
+    moved_at: Duration,
+    window: Option<Window>,
+    /// In order of measurement.
+    speeds: VecDeque<Speed>,
+}
+
+/// One entry, or several adjacent ones.
+#[derive(Clone, Copy, Debug)]
+struct Stored {
+    entries: usize,
+    /// Position of the last one.
+    seq: u64,
+    inputs: usize,
+    at: Duration,
+}
+
+impl Stored {
+    fn join(&mut self, seq: u64, inputs: usize) {
+        self.entries += 1;
+        self.seq = seq;
+        self.inputs += inputs;
+    }
+}
+
+/// A period in which inputs are processed.
+#[derive(Clone, Copy, Debug)]
+struct Window {
+    began: Duration,
+    inputs: usize,
+    /// Whether inputs had to wait.
+    waited: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Speed {
+    per_second: f64,
+    at: Duration,
+    waited: bool,
+}
+
+impl Backlog {
+    /// An empty backlog; `unknown` is the limit while nothing has to wait for long.
+    pub fn new(unknown: usize) -> Self {
+        Self {
+            unknown,
+            entries: VecDeque::new(),
+            grain: 1,
+            progress: PipelineProgress::default(),
+            senders: VecDeque::new(),
+            quota: SenderQuota::default(),
+            moved_at: Duration::ZERO,
+            window: None,
+            speeds: VecDeque::new(),
+        }
+    }
+
+    /// Adds an entry of the door's journal with inputs of these senders; `seq` is above all earlier ones.
+    pub fn stored(&mut self, now: Duration, seq: u64, senders: impl Iterator<Item = Option<RoutingKey>>) {
+        if self.entries.is_empty() {
+            (self.moved_at, self.grain) = (now, 1);
+        }
+        let counts = !self.forget_if_stalled(now);
+        let mut inputs = 0;
+        for sender in senders {
+            inputs += 1;
+            if counts {
+                self.senders.push_back(sender);
+                self.quota.enter(sender, 0);
+            }
+        }
+        match self.entries.back_mut().filter(|last| last.entries < self.grain) {
+            Some(last) => last.join(seq, inputs),
+            None => self.entries.push_back(Stored { entries: 1, seq, inputs, at: now }),
+        }
+        if self.entries.len() >= ENTRIES {
+            self.coarsen();
+        }
+    }
+
+    /// Removes what the stages have processed by now.
+    pub fn update(&mut self, now: Duration, at: StageProgress) {
+        let next = self.progress.passed(at);
+        self.forget_if_stalled(now);
+        let had_to_wait = self.has_to_wait(now);
+        let mut inputs = 0;
+        while let Some(stored) = self.entries.front().filter(|stored| stored.seq < next) {
+            inputs += stored.inputs;
+            self.entries.pop_front();
+        }
+        if inputs == 0 {
+            return;
+        }
+        self.moved_at = now;
+        for sender in self.senders.drain(..inputs.min(self.senders.len())) {
+            self.quota.leave(sender, 0);
+        }
+        self.measure(now, inputs, had_to_wait);
+    }
+
+    /// Whether one more input of this sender may be accepted. Without a sender, only the total counts.
+    pub fn check(&mut self, now: Duration, sender: Option<RoutingKey>) -> Result<(), QuotaExceeded> {
+        self.forget_if_stalled(now);
+        self.quota.check(self.bound(now), sender, 0)
+    }
+
+    /// The present limit.
+    pub fn max(&self, now: Duration) -> usize {
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "is bounded at once")]
+        let most = |per_second: f64| (per_second * DELAY_MAX.as_secs_f64()) as usize;
+        match self.best(now) {
+            Some(per_second) => most(per_second).clamp(INPUTS_MIN.min(self.unknown), INPUTS_MAX),
+            None => self.unknown,
+        }
+    }
+
+    /// Inputs that wait and count.
+    pub fn inputs(&self) -> usize {
+        self.quota.inputs()
+    }
+
+    /// How full it is; 1: full.
+    pub fn fill(&self, now: Duration) -> f64 {
+        self.quota.fill(self.bound(now))
+    }
+
+    /// Seconds until half of what waits is processed, at the last measured speed; `None`: it is unknown.
+    pub fn half_in(&self) -> Option<f64> {
+        #[expect(clippy::cast_precision_loss, reason = "some thousands")]
+        let half = self.quota.inputs() as f64 / 2.0;
+        self.speeds.back().filter(|speed| speed.per_second > 0.0).map(|speed| half / speed.per_second)
+    }
+
+    fn bound(&self, now: Duration) -> Bound {
+        // The stages' speed depends on the number of inputs, not their size; and they are in the journal, not in
+        // memory.
+        Bound { bytes: usize::MAX / 4, inputs: self.max(now) }
+    }
+
+    /// The best recent speed; `None` if nothing had to wait.
+    fn best(&self, now: Duration) -> Option<f64> {
+        let lately = self.speeds.iter().filter(|speed| now.saturating_sub(speed.at) < MEMORY);
+        let waited = lately.clone().any(|speed| speed.waited);
+        lately.map(|speed| speed.per_second).reduce(f64::max).filter(|_| waited)
+    }
+
+    fn has_to_wait(&self, now: Duration) -> bool {
+        self.entries.front().is_some_and(|oldest| now.saturating_sub(oldest.at) >= WAITED)
+    }
+
+    /// Joins every two items, so that memory is bounded however long there is no progress.
+    fn coarsen(&mut self) {
+        self.grain *= 2;
+        let pairs = self.entries.make_contiguous().chunks(2);
+        self.entries = pairs
+            .map(|pair| Stored {
+                entries: pair.iter().map(|it| it.entries).sum(),
+                seq: pair.iter().map(|it| it.seq).max().unwrap_or_default(),
+                inputs: pair.iter().map(|it| it.inputs).sum(),
+                at: pair.iter().map(|it| it.at).min().unwrap_or_default(),
+            })
+            .collect();
+    }
+
+    /// If nothing is processed, stops counting what waits. Returns whether that is so.
+    fn forget_if_stalled(&mut self, now: Duration) -> bool {
+        let still = !self.entries.is_empty() && now.saturating_sub(self.moved_at) >= STALLED_AFTER;
+        if still {
+            self.senders.clear();
+            self.quota = SenderQuota::default();
+            self.window = None;
+        }
+        still
+    }
+
+    fn measure(&mut self, now: Duration, inputs: usize, had_to_wait: bool) {
+        let Some(window) = &mut self.window else {
+            self.window = Some(Window { began: now, inputs: 0, waited: had_to_wait });
+            return;
+        };
+        window.inputs += inputs;
+        window.waited |= had_to_wait;
+        let took = now.saturating_sub(window.began);
+        if took < WINDOW {
+            return;
+        }
+        #[expect(clippy::cast_precision_loss, reason = "some thousands")]
+        let per_second = window.inputs as f64 / took.as_secs_f64();
+        self.speeds.push_back(Speed { per_second, at: now, waited: window.waited });
+        while self.speeds.front().is_some_and(|speed| now.saturating_sub(speed.at) >= MEMORY) {
+            self.speeds.pop_front();
+        }
+        self.window = Some(Window { began: now, inputs: 0, waited: false });
+    }
+}
+
+#[cfg(test)]
+mod tests;

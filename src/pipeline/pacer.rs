@@ -1,0 +1,325 @@
+//! Runs background jobs in small steps at a limited pace, so that they never overload a store.
+//!
+//! One step runs at a time, across all jobs, and the store then rests for a multiple of the step's duration. So jobs
+//! get a small, fixed share of the store, and slow down when it does, by their own steps and by the appends that users
+//! wait for; while those are in trouble, jobs are held. Rounds start at a random phase. Missed rounds are not made up
+//! for: a round starts a fixed time after the previous one has ended.
+
+use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use pd_base::clock::{SharedClock, within};
+use pd_base::ids::SharedIds;
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use pd_store::journal;
+use tokio::sync::{Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+
+use crate::overload::pace::{self, Foreground};
+
+/// How often a held job checks again, before jitter.
+const RECHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// Maximum number of consecutive failures that lengthen the pause after a round, by up to one interval each.
+const FAILURES_COUNTED: u32 = 10;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Settings {
+    /// Minimum pause between two steps of a job.
+    pub pause: Duration,
+    /// Timeout of a step; its round fails.
+    pub step_max: Duration,
+    /// Maximum rest after a step, however long it took.
+    pub rest_max: Duration,
+    /// Maximum number of concurrent steps.
+    pub concurrency: usize,
+    /// Whether rounds start at a random phase, rather than all at the same multiple of their pause by the wall clock.
+    pub spread: bool,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            pause: Duration::from_millis(50),
+            step_max: Duration::from_secs(120),
+            rest_max: Duration::from_secs(60),
+            concurrency: 1,
+            spread: true,
+        }
+    }
+}
+
+impl Settings {
+    /// Unpaced jobs, for comparison: all at once, as fast as they can, and on the hour in every process.
+    pub fn without_controls() -> Self {
+        Self {
+            pause: Duration::ZERO,
+            rest_max: Duration::ZERO,
+            concurrency: 64,
+            spread: false,
+            ..Self::default()
+        }
+    }
+}
+
+/// Why a round ended early.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("the process ends")]
+    Stopped,
+    #[error("step timed out after {} s", .0.as_secs())]
+    Timeout(Duration),
+    #[error(transparent)]
+    Store(#[from] journal::Error),
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// Background work that runs in rounds of small steps.
+#[async_trait]
+pub trait Job: Send + 'static {
+    fn name(&self) -> &'static str;
+
+    /// The pause between two rounds.
+    fn every(&self) -> Duration;
+
+    /// Runs one round. All access to a store goes through [`Pace::step`]. Dropping the future at any point costs only
+    /// work that is repeated.
+    async fn round(&mut self, pace: &mut Pace) -> Result<(), Error>;
+}
+
+/// Progress of one job.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Status {
+    /// The pause between two rounds.
+    pub every: Duration,
+    /// Since the process started.
+    pub steps: u64,
+    /// Steps of the current round, or of the last one.
+    pub round_steps: u64,
+    /// Successful rounds.
+    pub rounds: u64,
+    /// `None`: a round is running.
+    pub next_round_at: Option<Timestamp>,
+    pub stepped_at: Option<Timestamp>,
+    pub step_took: Duration,
+    /// Rest after the last step.
+    pub rested: Duration,
+    /// Why the current round is held.
+    pub held: Option<String>,
+    /// What it waits for although there is more to do.
+    pub waits_for: Option<String>,
+    /// Why the last round failed; `None`: it succeeded.
+    pub failure: Option<String>,
+}
+
+/// By the name of the job.
+pub type Statuses = BTreeMap<&'static str, Status>;
+
+/// Reads the state of foreground work, which jobs yield to.
+pub type ForegroundSource = Arc<dyn Fn() -> Foreground + Send + Sync>;
+
+pub struct Pacer {
+    clock: SharedClock,
+    ids: SharedIds,
+    shutdown: CancellationToken,
+    settings: Settings,
+    /// Held during a step and the rest after it.
+    turn: Arc<Semaphore>,
+    statuses: Arc<watch::Sender<Statuses>>,
+    foreground: ForegroundSource,
+}
+
+impl Pacer {
+    /// A pacer without jobs, and the status of its jobs.
+    pub fn new(
+        clock: SharedClock,
+        ids: SharedIds,
+        shutdown: CancellationToken,
+        settings: Settings,
+    ) -> (Self, watch::Receiver<Statuses>) {
+        let (statuses, seen) = watch::channel(Statuses::new());
+        let turn = Arc::new(Semaphore::new(settings.concurrency));
+        let statuses = Arc::new(statuses);
+        let foreground: ForegroundSource = Arc::new(Foreground::default);
+        (Self { clock, ids, shutdown, settings, turn, statuses, foreground }, seen)
+    }
+
+    #[must_use]
+    pub fn yielding_to(self, foreground: ForegroundSource) -> Self {
+        Self { foreground, ..self }
+    }
+
+    /// Reports the status of scheduled work that does not need the pacer.
+    pub fn reporter(&self, name: &'static str) -> Reporter {
+        Reporter { name, statuses: Arc::clone(&self.statuses) }
+    }
+
+    /// Runs these jobs until shutdown. A step in progress is finished first.
+    pub async fn run(self, jobs: Vec<Box<dyn Job>>) {
+        join_all(jobs.into_iter().map(|job| self.drive(job))).await;
+    }
+
+    pub fn pace(&self, name: &'static str) -> Pace {
+        let report = self.reporter(name);
+        report.modify(|_| {});
+        Pace {
+            report,
+            clock: Arc::clone(&self.clock),
+            ids: Arc::clone(&self.ids),
+            shutdown: self.shutdown.clone(),
+            settings: self.settings,
+            turn: Arc::clone(&self.turn),
+            foreground: Arc::clone(&self.foreground),
+        }
+    }
+
+    async fn until_next(&self, pace: &Pace, every: Duration, wait: Duration) -> Result<(), Error> {
+        let at = self.clock.now().plus(wait);
+        pace.modify(|status| (status.every, status.next_round_at) = (every, Some(at)));
+        pace.sleep(wait).await
+    }
+
+    /// Delay before a job's first round.
+    fn first(&self, every: Duration) -> Duration {
+        if self.settings.spread {
+            return self.ids.jitter(every);
+        }
+        let millis = i64::try_from(every.as_millis()).unwrap_or(i64::MAX).max(1);
+        let passed = self.clock.now().as_millis().rem_euclid(millis);
+        Duration::from_millis(u64::try_from(millis - passed).unwrap_or(0))
+    }
+
+    async fn drive(&self, mut job: Box<dyn Job>) {
+        let mut pace = self.pace(job.name());
+        let mut wait = self.first(job.every());
+        let mut due = self.clock.monotonic() + wait;
+        let mut failures = 0;
+        while self.until_next(&pace, job.every(), wait).await.is_ok() {
+            pace.modify(|status| {
+                (status.waits_for, status.next_round_at, status.round_steps) = (None, None, 0);
+            });
+            let ended = AssertUnwindSafe(job.round(&mut pace)).catch_unwind().await;
+            let failure = match ended {
+                Ok(Ok(())) => None,
+                Ok(Err(Error::Stopped)) => return,
+                Ok(Err(error)) => Some(error.to_string()),
+                Err(_) => Some("it panicked".to_owned()),
+            };
+            failures = failure.as_ref().map_or(0, |_| (failures + 1).min(FAILURES_COUNTED));
+            wait = if self.settings.spread {
+                job.every() + self.ids.jitter(job.every() * failures)
+            } else {
+                self.first(job.every())
+            };
+            if mutants::is(Mutant::MissedRoundsCaughtUp) {
+                due += job.every();
+                wait = due.saturating_sub(self.clock.monotonic());
+            }
+            if let Some(failure) = &failure {
+                tracing::warn!(job = job.name(), failure, "a round of a job failed; it will be retried");
+            }
+            pace.modify(|status| {
+                status.rounds += u64::from(failure.is_none());
+                status.failure = failure;
+            });
+        }
+    }
+}
+
+/// Updates the status of one job.
+#[derive(Clone, Debug)]
+pub struct Reporter {
+    name: &'static str,
+    statuses: Arc<watch::Sender<Statuses>>,
+}
+
+impl Reporter {
+    pub fn modify(&self, change: impl FnOnce(&mut Status)) {
+        self.statuses.send_modify(|all| change(all.entry(self.name).or_default()));
+    }
+}
+
+/// Paces the steps of one job.
+#[derive(Clone)]
+pub struct Pace {
+    report: Reporter,
+    clock: SharedClock,
+    ids: SharedIds,
+    shutdown: CancellationToken,
+    settings: Settings,
+    turn: Arc<Semaphore>,
+    foreground: ForegroundSource,
+}
+
+impl Pace {
+    /// Maximum number of concurrent steps of a job: 1, unless the controls are off.
+    pub fn concurrency(&self) -> usize {
+        self.settings.concurrency
+    }
+
+    /// Runs `work` when it is its turn, and returns after the rest that follows. Fails with the step's own error, on
+    /// timeout and on shutdown.
+    pub async fn step<T>(&mut self, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+        self.sleep(self.settings.pause).await?;
+        self.yield_to_foreground().await?;
+        let turn = Arc::clone(&self.turn);
+        let _turn = tokio::select! {
+            biased;
+            () = self.shutdown.cancelled() => return Err(Error::Stopped),
+            turn = turn.acquire() => turn.map_err(|_| Error::Stopped)?,
+        };
+        let began = self.clock.monotonic();
+        let limit = self.settings.step_max;
+        let done = within(&*self.clock, limit, work).await.unwrap_or(Err(Error::Timeout(limit)));
+        let took = self.clock.monotonic().saturating_sub(began);
+        let rest = pace::rest(&(self.foreground)(), took, self.settings.rest_max);
+        let now = self.clock.now();
+        self.modify(|status| {
+            status.steps += 1;
+            status.round_steps += 1;
+            status.stepped_at = Some(now);
+            (status.step_took, status.rested) = (took, rest);
+        });
+        // The step is done even if a shutdown ends its rest.
+        let _ended = self.sleep(rest).await;
+        done
+    }
+
+    /// Waits while foreground work is in trouble. Held steps are not made up for afterwards.
+    async fn yield_to_foreground(&self) -> Result<(), Error> {
+        let began = self.clock.monotonic();
+        let mut held = false;
+        while let Some(why) =
+            pace::delay_reason(&(self.foreground)(), self.clock.monotonic().saturating_sub(began))
+        {
+            held = true;
+            self.modify(|status| status.held = Some(why));
+            self.sleep(RECHECK_EVERY + self.ids.jitter(RECHECK_EVERY)).await?;
+        }
+        if held {
+            self.modify(|status| status.held = None);
+        }
+        Ok(())
+    }
+
+    /// Reports what the job waits for although there is more to do.
+    pub fn waits_for(&mut self, what: impl Into<String>) {
+        let what = what.into();
+        self.modify(|status| status.waits_for = Some(what));
+    }
+
+    async fn sleep(&self, pause: Duration) -> Result<(), Error> {
+        self.shutdown.run_until_cancelled(self.clock.sleep(pause)).await.ok_or(Error::Stopped)
+    }
+
+    fn modify(&self, change: impl FnOnce(&mut Status)) {
+        self.report.modify(change);
+    }
+}

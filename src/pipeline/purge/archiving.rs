@@ -1,0 +1,164 @@
+//! Moves incidents from the state to the archive some time after they were closed.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures_util::future::try_join_all;
+use pd_base::time::Timestamp;
+use pd_domain::id::{IncidentNumber, UserId};
+use pd_domain::incident::{Agent, ClosedIncident, Incident, LogEntry};
+use pd_domain::incidents::input::Input;
+use pd_domain::incidents::state::State;
+use tokio::sync::mpsc::error::TrySendError;
+
+use super::Deps;
+use crate::door::{EventSizeLimit, RawEvents};
+use crate::pacer::{Error, Job, Pace};
+use crate::stage::Stage;
+
+/// Incidents put into the archive in one step.
+const BATCH: usize = 16;
+
+/// Maximum bytes of event bodies in an archived incident; later bodies are cut to a few lines. A thousand alerts of
+/// half a megabyte would not fit into memory.
+const EVENTS_BYTES_MAX: usize = 8 << 20;
+
+/// Bytes of event bodies held in memory before they are written to the archive.
+const BUFFER_BYTES: usize = 8 << 20;
+
+/// How long the incidents stage may take to remove archived incidents before they are archived again.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub(super) struct Archiving<I: Stage, N: Stage> {
+    deps: Deps<I, N>,
+    raw_events: RawEvents,
+    /// The last incident reported to the stage as archived, and when.
+    last_reported: Option<(IncidentNumber, u32, Timestamp)>,
+}
+
+impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
+    pub(super) fn new(deps: Deps<I, N>) -> Self {
+        let raw_events = RawEvents::new(Arc::clone(&deps.world.doors), Arc::clone(&deps.archive));
+        Self { deps, raw_events, last_reported: None }
+    }
+
+    /// Whether the stage has not yet removed the last incident that was reported to it.
+    fn stage_is_behind(&self, state: &State) -> bool {
+        self.last_reported.is_some_and(|(number, revision, at)| {
+            at.plus(REMOVAL_TIMEOUT) > self.deps.world.clock.now()
+                && state.incidents.get(&number).is_some_and(|incident| incident.revision == revision)
+        })
+    }
+
+    /// The incident with everything that is needed to read it without the state.
+    async fn closed(&self, state: &State, incident: &Incident) -> Result<ClosedIncident, Error> {
+        let addresses: BTreeSet<_> = incident.events().collect();
+        let (mut events, mut room) = (Vec::new(), EventSizeLimit::new(EVENTS_BYTES_MAX));
+        for address in addresses {
+            match self.raw_events.event(address).await? {
+                Some(event) => events.push(room.fit(event)),
+                None => {
+                    tracing::warn!(%address, number = %incident.number, "event to be archived is missing")
+                }
+            }
+        }
+        let service = state.services.get(&incident.service);
+        let service_name =
+            service.map_or_else(|| Arc::from(incident.service.to_string()), |service| service.name.clone());
+        let users = referenced_users(incident);
+        let users =
+            users.into_iter().filter_map(|id| Some((id, state.users.get(&id)?.name.clone()))).collect();
+        Ok(ClosedIncident { incident: incident.clone(), service_name, users, events })
+    }
+
+    /// Archives these incidents in groups of about [`BUFFER_BYTES`]: one step reads the events, the next writes them.
+    async fn put(&self, state: &State, batch: &[&Arc<Incident>], mut pace: Pace) -> Result<(), Error> {
+        let mut left = batch.iter();
+        while left.len() > 0 {
+            let gathered = pace.step(async {
+                let (mut closed, mut held) = (Vec::new(), 0);
+                while held < BUFFER_BYTES
+                    && let Some(incident) = left.next()
+                {
+                    let incident = self.closed(state, incident).await?;
+                    held += incident.events.iter().map(|event| event.body.len()).sum::<usize>();
+                    closed.push(Arc::new(incident));
+                }
+                Ok(closed)
+            });
+            let closed = gathered.await?;
+            pace.step(async { Ok(self.deps.archive.put(closed).await?) }).await?;
+        }
+        Ok(())
+    }
+
+    /// Reports an archived incident to the stage; `false`: its queue is full.
+    fn report_archived(&mut self, incident: &Incident) -> Result<bool, Error> {
+        let (number, revision) = (incident.number, incident.revision);
+        match self.deps.incidents.local.try_send(Input::Archived { number, revision }) {
+            Ok(()) => {
+                self.last_reported = Some((number, revision, self.deps.world.clock.now()));
+                Ok(true)
+            }
+            Err(TrySendError::Full(_)) => Ok(false),
+            Err(TrySendError::Closed(_)) => Err(Error::Failed("the incidents stage has stopped".to_owned())),
+        }
+    }
+}
+
+#[async_trait]
+impl<I: Stage<State = State, Input = Input>, N: Stage> Job for Archiving<I, N> {
+    fn name(&self) -> &'static str {
+        "archiving"
+    }
+
+    fn every(&self) -> Duration {
+        self.deps.settings.every
+    }
+
+    async fn round(&mut self, pace: &mut Pace) -> Result<(), Error> {
+        let state = Arc::clone(&self.deps.incidents.replica.borrow().state);
+        if self.stage_is_behind(&state) {
+            pace.waits_for("the incidents stage to remove archived incidents");
+            return Ok(());
+        }
+        let before = self.deps.world.clock.now().minus(self.deps.settings.incidents);
+        let mut due = state
+            .to_archive
+            .iter()
+            .take_while(|(at, _)| *at <= before)
+            .filter_map(|(_, n)| state.incidents.get(n));
+        loop {
+            let batches: Vec<Vec<_>> = (0..pace.concurrency())
+                .map(|_| due.by_ref().take(BATCH).collect())
+                .take_while(|batch: &Vec<_>| !batch.is_empty())
+                .collect();
+            if batches.is_empty() {
+                return Ok(());
+            }
+            try_join_all(batches.iter().map(|batch| self.put(&state, batch, pace.clone()))).await?;
+            for incident in batches.into_iter().flatten() {
+                if !self.report_archived(incident)? {
+                    pace.waits_for("the incidents stage, which is behind");
+                    return Ok(());
+                }
+            }
+        }
+    }
+}
+
+/// All users whom an incident refers to.
+fn referenced_users(incident: &Incident) -> BTreeSet<UserId> {
+    let acknowledged = incident.acknowledgements.iter().map(|acknowledgement| acknowledgement.by);
+    let requested = incident.responders.iter().map(|responder| responder.requested_by);
+    let agents = std::iter::once(incident.status_changed_by).chain(acknowledged).chain(requested);
+    let mut users: BTreeSet<UserId> = agents.filter_map(Agent::user).collect();
+    users.extend(incident.assignments.iter().map(|assignment| assignment.user));
+    users.extend(incident.escalation.pages.iter().map(|page| page.user));
+    users.extend(incident.responders.iter().map(|responder| responder.user));
+    users.extend(incident.subscribers.iter().copied());
+    users.extend(incident.timeline.iter().flat_map(LogEntry::users).map(|(user, _)| user));
+    users
+}

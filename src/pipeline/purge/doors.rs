@@ -1,0 +1,218 @@
+//! Truncates doors' journals, after archiving the events that the state still refers to. Closes unused doors, and drops
+//! closed ones that are read to their end.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use pd_domain::event::EventAddress;
+use pd_domain::incidents::state::State;
+use pd_store::journal::{DoorJournal, JournalName, JournalStore, Seq};
+use uuid::Uuid;
+
+use super::truncation::{self, Retention};
+use super::{Deps, referenced};
+use crate::door;
+use crate::pacer::{Error, Job, Pace};
+use crate::stage::{Replica, Stage};
+
+pub(super) struct Doors<I: Stage, N: Stage> {
+    pub(super) deps: Deps<I, N>,
+}
+
+/// The part of a door's journal of events that is due for removal.
+struct Removal {
+    /// Every entry before this slot goes.
+    to: Seq,
+    /// The journal is dropped: nobody reads it any more.
+    dropped: bool,
+}
+
+impl<I: Stage<State = State>, N: Stage> Doors<I, N> {
+    fn journal(&self) -> &dyn JournalStore {
+        &*self.deps.world.doors
+    }
+
+    /// Truncates or drops a door's journal of commands; returns what is due of its journal of events.
+    async fn clean_up(
+        &self,
+        replica: &Replica<I>,
+        log: &JournalName,
+        (door, kind): (Uuid, DoorJournal),
+        pace: &mut Pace,
+    ) -> Result<Option<Removal>, Error> {
+        let keep = Retention::new(&self.deps.settings, self.deps.world.clock.now());
+        let in_use = replica.state.doors.contains_key(&door) && !mutants::is(Mutant::ClosedWithoutDraining);
+        if !in_use && pace.step(self.may_be_dropped(replica, log, keep)).await? {
+            if kind == DoorJournal::Events {
+                return Ok(Some(Removal { to: Seq(u64::MAX), dropped: true }));
+            }
+            pace.step(async { Ok(self.journal().drop_closed(log).await?) }).await?;
+            return Ok(None);
+        }
+        let floor = truncation::removable_below(replica.cursors.get(log));
+        if kind == DoorJournal::Commands {
+            truncation::truncate(self.journal(), log, floor, keep, pace).await?;
+            return Ok(None);
+        }
+        if floor.0 < self.journal().segment_slots() {
+            return Ok(None);
+        }
+        let first = pace.step(async { Ok(self.journal().extent(log).await?.first) }).await?;
+        let mut to = first;
+        while let Some(end) =
+            pace.step(truncation::due_segment_end(self.journal(), log, to, floor, keep)).await?
+        {
+            to = end;
+        }
+        Ok((to > first).then_some(Removal { to, dropped: false }))
+    }
+
+    /// Whether a door that is not consumed may be dropped: it is closed, read to its end, and its retention time is
+    /// over. One that was never consumed may have been registered a moment ago, and stays.
+    async fn may_be_dropped(
+        &self,
+        replica: &Replica<I>,
+        log: &JournalName,
+        keep: Retention,
+    ) -> Result<bool, Error> {
+        let extent = self.journal().extent(log).await?;
+        let consumed = replica.cursors.get(log).map_or(Seq::FIRST, |cursor| cursor.next);
+        if mutants::is(Mutant::ClosedWithoutDraining) {
+            return Ok(extent.closed);
+        }
+        if !extent.closed || consumed < extent.next {
+            return Ok(false);
+        }
+        if extent.first == extent.next || keep.is_too_large(&extent) {
+            return Ok(true);
+        }
+        let last = self.journal().entry(log, Seq(extent.next.0 - 1)).await?;
+        Ok(last.is_none_or(|last| keep.has_expired(&last)))
+    }
+
+    /// Archives those events of one entry that the state refers to.
+    async fn archive_events(&self, log: &JournalName, addresses: Vec<EventAddress>) -> Result<(), Error> {
+        let Some(seq) = addresses.first().map(|address| Seq(address.seq)) else { return Ok(()) };
+        // If the entry is missing, another process has archived its events and removed it.
+        let Some(entry) = self.journal().entry(log, seq).await? else { return Ok(()) };
+        let mut events = Vec::new();
+        for address in addresses {
+            match door::event_in_entry(&entry, address) {
+                Some(event) => events.push(event),
+                None => tracing::warn!(%address, "an event that the state refers to cannot be read"),
+            }
+        }
+        Ok(self.deps.archive.put_events(events).await?)
+    }
+
+    /// Removes what is due of doors' events, after archiving those that the state refers to.
+    async fn remove(
+        &self,
+        replica: &Replica<I>,
+        removals: BTreeMap<Uuid, Removal>,
+        pace: &mut Pace,
+    ) -> Result<(), Error> {
+        if removals.is_empty() {
+            return Ok(());
+        }
+        let mut ranges = BTreeMap::new();
+        for (door, removal) in &removals {
+            let log = JournalName::door_events(*door);
+            let first = pace.step(async { Ok(self.journal().extent(&log).await?.first) }).await?;
+            ranges.insert(*door, (first, removal.to));
+        }
+        let mut referenced = referenced::find(&replica.state, &ranges, pace).await?;
+        for (door, removal) in removals {
+            let log = JournalName::door_events(door);
+            for (seq, indices) in referenced.remove(&door).unwrap_or_default() {
+                let addresses = indices.into_iter().map(|index| EventAddress { door, seq, index }).collect();
+                pace.step(self.archive_events(&log, addresses)).await?;
+            }
+            if removal.dropped {
+                pace.step(async { Ok(self.journal().drop_closed(&log).await?) }).await?;
+                continue;
+            }
+            let mut end = Seq::FIRST;
+            while end < removal.to {
+                end = pace
+                    .step(async {
+                        let first = self.journal().extent(&log).await?.first;
+                        let end = Seq(first.0 + self.journal().segment_slots()).min(removal.to);
+                        self.journal().truncate(&log, end).await?;
+                        Ok(end)
+                    })
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Closes the doors of other processes that have written nothing for long.
+    async fn close_silent(&self, state: &State, pace: &mut Pace) -> Result<(), Error> {
+        let before = self.deps.world.clock.now().minus(self.deps.settings.silence);
+        for (door, known) in &state.doors {
+            if known.process == self.deps.world.process || known.opened_at > before {
+                continue;
+            }
+            let logs = [JournalName::door_events(*door), JournalName::door_commands(*door)];
+            let mut silent = true;
+            for log in &logs {
+                silent = silent && pace.step(self.is_silent(log, before)).await?;
+            }
+            for log in logs.iter().filter(|_| silent) {
+                pace.step(async {
+                    if !self.journal().extent(log).await?.closed {
+                        tracing::info!(%log, process = %known.process, "closing an unused door");
+                        self.journal().close(log).await?;
+                    }
+                    Ok(())
+                })
+                .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn is_silent(&self, log: &JournalName, before: Timestamp) -> Result<bool, Error> {
+        let extent = self.journal().extent(log).await?;
+        if extent.first == extent.next {
+            return Ok(true);
+        }
+        let last = self.journal().entry(log, Seq(extent.next.0 - 1)).await?;
+        Ok(last.is_some_and(|last| last.at <= before))
+    }
+}
+
+#[async_trait]
+impl<I: Stage<State = State>, N: Stage> Job for Doors<I, N> {
+    fn name(&self) -> &'static str {
+        "doors"
+    }
+
+    fn every(&self) -> Duration {
+        self.deps.settings.every
+    }
+
+    async fn round(&mut self, pace: &mut Pace) -> Result<(), Error> {
+        // Cursors and references are of one replica: no later fact can refer to entries below these cursors.
+        let replica = self.deps.incidents.replica.borrow().clone();
+        let logs = pace.step(async { Ok(self.journal().journals().await?) }).await?;
+        let mut removals = BTreeMap::new();
+        for log in &logs {
+            if log.is_door_index() {
+                let keep = Retention::new(&self.deps.settings, self.deps.world.clock.now());
+                let floor = truncation::removable_below(replica.cursors.get(log));
+                truncation::truncate(self.journal(), log, floor, keep, pace).await?;
+            } else if let Some((door, kind)) = log.door()
+                && let Some(removal) = self.clean_up(&replica, log, (door, kind), pace).await?
+            {
+                removals.insert(door, removal);
+            }
+        }
+        self.remove(&replica, removals, pace).await?;
+        self.close_silent(&replica.state, pace).await
+    }
+}

@@ -1,0 +1,166 @@
+//! Keeps stores small: takes snapshots, truncates journals, archives closed incidents, expires the archive.
+//!
+//! Nothing that is needed is removed: the last two snapshots that were read back and the entries since the older one;
+//! the entry before every cursor; the first and latest event of every alert in the state.
+//! Every job may be interrupted at any moment and repeated, by this process or another.
+
+mod archiving;
+mod doors;
+mod expiry;
+mod referenced;
+mod snapshot;
+mod stage_journal;
+mod truncation;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_domain::incidents::input::Input;
+use pd_domain::incidents::state::State;
+use pd_store::archive::Archive;
+use pd_store::journal::JournalName;
+
+use self::archiving::Archiving;
+use self::doors::Doors;
+use self::expiry::Expiry;
+use self::stage_journal::StageJournal;
+use crate::pacer::Job;
+use crate::stage::{Handle, ProcessEnv, Stage};
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The shortest pause between two rounds.
+const LOOK_MIN: Duration = Duration::from_secs(1);
+
+/// Retention times, and how often the jobs run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Settings {
+    /// Entries that every reader has passed stay for this long,
+    pub journal: Duration,
+    /// unless their journal holds more bytes than this.
+    pub journal_bytes_max: u64,
+    /// Closed incidents move to the archive after this long.
+    pub incidents: Duration,
+    /// Closed incidents leave the archive after this long.
+    pub archive: Duration,
+    /// A snapshot is taken after this many entries,
+    pub snapshot_entries: u64,
+    /// or this many bytes of them,
+    pub snapshot_bytes: u64,
+    /// or at least one entry and this long.
+    pub snapshot_age: Duration,
+    /// Approximate size of a part of a snapshot.
+    pub part_bytes: usize,
+    /// A door whose process wrote nothing for this long is closed.
+    pub silence: Duration,
+    /// The pause between two rounds of the jobs that follow the journals.
+    pub every: Duration,
+    /// The pause between two rounds of the archive's expiry.
+    pub expiry_every: Duration,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            journal: DAY,
+            journal_bytes_max: 4 << 30,
+            incidents: DAY,
+            archive: 400 * DAY,
+            snapshot_entries: 20_000,
+            snapshot_bytes: 64 << 20,
+            snapshot_age: DAY,
+            part_bytes: 256 << 10,
+            silence: DAY,
+            every: Duration::from_secs(30),
+            expiry_every: Duration::from_secs(60 * 60),
+        }
+    }
+}
+
+impl Settings {
+    /// Shortens intervals to suit short retention times. Snapshots, too, must be taken often enough: a journal can be
+    /// truncated only below its older snapshot.
+    #[must_use]
+    pub fn with_adjusted_intervals(self) -> Self {
+        let quarter = |kept: Duration| (kept / 4).max(LOOK_MIN);
+        Self {
+            every: self.every.min(quarter(self.journal.min(self.incidents))),
+            expiry_every: self.expiry_every.min(quarter(self.archive)),
+            snapshot_age: self.snapshot_age.min(self.journal),
+            ..self
+        }
+    }
+}
+
+pub struct Deps<I: Stage, N: Stage> {
+    pub world: ProcessEnv,
+    pub archive: Arc<dyn Archive>,
+    pub incidents: Handle<I>,
+    pub notify: Handle<N>,
+    pub settings: Settings,
+}
+
+impl<I: Stage, N: Stage> Clone for Deps<I, N> {
+    fn clone(&self) -> Self {
+        Self {
+            world: self.world.clone(),
+            archive: Arc::clone(&self.archive),
+            incidents: self.incidents.clone(),
+            notify: self.notify.clone(),
+            settings: self.settings,
+        }
+    }
+}
+
+/// All jobs, for [`crate::pacer::Pacer::run`].
+pub fn jobs<I, N>(parts: &Deps<I, N>) -> Vec<Box<dyn Job>>
+where
+    I: Stage<State = State, Input = Input>,
+    N: Stage,
+{
+    let Deps { world, incidents, notify, settings, .. } = parts;
+    let (of_incidents, of_notify) = (incidents.replica.clone(), notify.replica.clone());
+    let halts = vec![incidents.halt.clone(), notify.halt.clone()];
+    vec![
+        Box::new(StageJournal::new(
+            "incidents journal",
+            (JournalName::incidents(), Arc::clone(&world.incidents)),
+            (incidents.clone(), halts.clone()),
+            move || of_notify.borrow().cursors.get(&JournalName::incidents()).cloned(),
+            (Arc::clone(&world.clock), *settings),
+        )),
+        Box::new(StageJournal::new(
+            "notify journal",
+            (JournalName::notify(), Arc::clone(&world.notify)),
+            (notify.clone(), halts),
+            move || of_incidents.borrow().cursors.get(&JournalName::notify()).cloned(),
+            (Arc::clone(&world.clock), *settings),
+        )),
+        Box::new(Doors { deps: parts.clone() }),
+        Box::new(Archiving::new(parts.clone())),
+        Box::new(Expiry { deps: parts.clone() }),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_kept_shortly_is_looked_at_often() {
+        let check = |journal: u64, incidents: u64, every: u64| {
+            let seconds = Duration::from_secs;
+            let (journal, incidents) = (seconds(journal), seconds(incidents));
+            let settings = Settings { journal, incidents, ..Settings::default() }.with_adjusted_intervals();
+            assert_eq!(settings.every, seconds(every), "{journal:?}, {incidents:?}");
+            assert_eq!(settings.snapshot_age, journal.min(DAY));
+        };
+        assert_eq!(Settings::default().with_adjusted_intervals(), Settings::default());
+        check(86_400, 3_600, 30);
+        check(60, 86_400, 15);
+        check(86_400, 20, 5);
+        check(1, 1, 1);
+        let kept = Settings { archive: Duration::from_secs(60), ..Settings::default() };
+        assert_eq!(kept.with_adjusted_intervals().expiry_every, Duration::from_secs(15));
+    }
+}

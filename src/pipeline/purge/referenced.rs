@@ -1,0 +1,49 @@
+//! Finds the events that the state still refers to.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pd_domain::event::EventAddress;
+use pd_domain::incidents::state::State;
+use pd_store::journal::Seq;
+use uuid::Uuid;
+
+use crate::pacer::{Error, Pace};
+
+/// Incidents checked in one step: about a millisecond.
+const SLICE: usize = 2_000;
+
+/// Referenced events: by door, slot of the entry, and index in the entry.
+pub(super) type Referenced = BTreeMap<Uuid, BTreeMap<u64, BTreeSet<u32>>>;
+
+/// Finds the events in these ranges that the state refers to: the first and latest of each alert, and the quarantined.
+pub(super) async fn find(
+    state: &State,
+    ranges: &BTreeMap<Uuid, (Seq, Seq)>,
+    pace: &mut Pace,
+) -> Result<Referenced, Error> {
+    let mut found = Referenced::new();
+    for quarantined in state.quarantine.iter().filter(|quarantined| !quarantined.command) {
+        note(&mut found, ranges, quarantined.address);
+    }
+    let mut incidents = state.incidents.values();
+    let mut more = true;
+    while more {
+        more = pace
+            .step(async {
+                for _ in 0..SLICE {
+                    let Some(incident) = incidents.next() else { return Ok(false) };
+                    incident.events().for_each(|address| note(&mut found, ranges, address));
+                }
+                Ok(true)
+            })
+            .await?;
+    }
+    Ok(found)
+}
+
+fn note(found: &mut Referenced, ranges: &BTreeMap<Uuid, (Seq, Seq)>, address: EventAddress) {
+    let wanted = ranges.get(&address.door).is_some_and(|(from, to)| (from.0..to.0).contains(&address.seq));
+    if wanted {
+        found.entry(address.door).or_default().entry(address.seq).or_default().insert(address.index);
+    }
+}

@@ -1,0 +1,475 @@
+//! Decides which problems open an incident, and when it is resolved.
+//!
+//! A problem is triggered once it has lasted for some seconds, and again for as long as it lasts: a trigger is a lease,
+//! which any process renews that still sees the problem. A process that sees it solved (by a margin, so that it does
+//! not flap) resolves it when the lease has expired. So several processes share one incident, none needs to know who
+//! opened it, and one that died leaves none open.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_domain::channel::Channel;
+
+/// How long a problem must last before it is reported.
+const REPORT_DELAY: Duration = Duration::from_secs(5);
+
+/// The failures of a provider are counted over this time.
+const PROVIDER_WINDOW: Duration = Duration::from_secs(300);
+
+/// Successes in a row after which a provider works again.
+const RECOVERY_SUCCESSES: u64 = 2;
+
+/// Changes of a provider's counts that are remembered; there is at most one a second.
+const CHANGES_MAX: usize = 300;
+
+/// Pause before a rejected event is sent again, and between probes while nothing can be stored.
+const RETRY_PAUSE: Duration = Duration::from_secs(10);
+
+/// Limits beyond which something is a problem.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Bounds {
+    /// Work older than this is overdue.
+    pub overdue_after: Duration,
+    /// Failures of a provider within five minutes, if they outnumber its successes.
+    pub provider_failures: u64,
+    /// Error of the process's clock.
+    pub clock: Duration,
+    /// How many store nodes may still fail: it is a problem if no more than this may.
+    pub margin: u32,
+    /// An incident is resolved this long after the last trigger.
+    pub resolve_after: Duration,
+}
+
+/// The health of the process at one moment.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct HealthSample {
+    /// Each stage, and the age of its oldest undone work.
+    pub stages: Vec<(&'static str, Duration)>,
+    /// Each channel's provider, with the messages that it has accepted and failed to accept since the start.
+    pub providers: Vec<(Channel, u64, u64)>,
+    /// Each mail relay, and why it rejects mail from `pd`, with what to change.
+    pub relays: Vec<(String, Option<String>)>,
+    /// Each other provider that messages can be sent by, and what keeps it from sending until somebody changes something.
+    pub blocked_providers: Vec<(String, Option<String>)>,
+    /// Those that get no events for a time, because their receivers have failed.
+    pub disabled_subscribers: Vec<String>,
+    /// Why nothing can be stored at present; `None`: it can, as far as is known.
+    pub failing: Option<String>,
+    pub store: StoreHealth,
+}
+
+/// Health of a store with several nodes; unknown for a single file.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct StoreHealth {
+    /// How many more of its nodes may fail before appends do.
+    pub margin: Option<u32>,
+    /// How far this process's clock is from the median of its nodes'.
+    pub skew: Option<Duration>,
+}
+
+/// An event to send.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Action {
+    Trigger {
+        key: String,
+        summary: String,
+    },
+    Resolve {
+        key: String,
+    },
+    /// Tests whether something can be stored again, by resolving what was never triggered.
+    Probe,
+}
+
+impl Action {
+    pub fn key(&self) -> &str {
+        match self {
+            Self::Trigger { key, .. } | Self::Resolve { key } => key,
+            Self::Probe => "pd/probe",
+        }
+    }
+}
+
+/// The state of one possible problem.
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct ProblemState {
+    key: String,
+    /// The summary, if it is a problem.
+    summary: Option<String>,
+    /// Whether it is certainly solved; between the two limits nothing changes.
+    is_solved: bool,
+}
+
+/// Turns health samples into events.
+#[derive(Debug)]
+pub struct ProblemTracker {
+    bounds: Bounds,
+    node: String,
+    problem_since: BTreeMap<String, Duration>,
+    /// Earliest time of the next event with a key.
+    next_event_at: BTreeMap<String, Duration>,
+    providers: BTreeMap<Channel, Provider>,
+}
+
+impl ProblemTracker {
+    pub fn new(bounds: Bounds, node: &str) -> Self {
+        Self {
+            bounds,
+            node: node.to_owned(),
+            problem_since: BTreeMap::new(),
+            next_event_at: BTreeMap::new(),
+            providers: BTreeMap::new(),
+        }
+    }
+
+    /// The events to send now. `open` returns when the open alert with a key was last triggered.
+    pub fn events_to_send(
+        &mut self,
+        now: Duration,
+        wall: Timestamp,
+        seen: &HealthSample,
+        open: &dyn Fn(&str) -> Option<Timestamp>,
+    ) -> Vec<Action> {
+        let readings = self.problem_states(now, seen);
+        let mut actions: Vec<_> =
+            readings.iter().filter_map(|reading| self.decide(now, wall, reading, open)).collect();
+        // A process that sends nothing would not notice that it could again.
+        if seen.failing.is_some() && actions.is_empty() && self.due(Action::Probe.key(), now) {
+            actions.push(Action::Probe);
+        }
+        for action in &actions {
+            let pause = if *action == Action::Probe { RETRY_PAUSE } else { self.lease() };
+            self.next_event_at.insert(action.key().to_owned(), now + pause);
+        }
+        actions
+    }
+
+    /// Schedules the repetition of an event that was rejected.
+    pub fn retry_soon(&mut self, action: &Action, now: Duration) {
+        self.next_event_at.insert(action.key().to_owned(), now + RETRY_PAUSE.min(self.lease()));
+    }
+
+    /// Interval between triggers of a lasting problem.
+    fn lease(&self) -> Duration {
+        self.bounds.resolve_after / 3
+    }
+
+    fn due(&self, key: &str, now: Duration) -> bool {
+        self.next_event_at.get(key).is_none_or(|at| now >= *at)
+    }
+
+    fn decide(
+        &mut self,
+        now: Duration,
+        wall: Timestamp,
+        reading: &ProblemState,
+        open: &dyn Fn(&str) -> Option<Timestamp>,
+    ) -> Option<Action> {
+        let ProblemState { key, summary: bad, is_solved: over } = reading;
+        let last = open(key);
+        if let Some(summary) = bad {
+            let since = *self.problem_since.entry(key.clone()).or_insert(now);
+            let kept_alive = last.is_some_and(|at| wall.since(at) < self.lease());
+            let sustained = now.saturating_sub(since) >= REPORT_DELAY;
+            let say = sustained && !kept_alive && self.due(key, now);
+            return say.then(|| Action::Trigger { key: key.clone(), summary: summary.clone() });
+        }
+        self.problem_since.remove(key);
+        let run_out = last.is_some_and(|at| wall.since(at) >= self.bounds.resolve_after);
+        (*over && run_out && self.due(key, now)).then(|| Action::Resolve { key: key.clone() })
+    }
+
+    fn problem_states(&mut self, now: Duration, seen: &HealthSample) -> Vec<ProblemState> {
+        let bounds = self.bounds;
+        let mut readings: Vec<_> =
+            seen.stages.iter().map(|(stage, age)| overdue_stage(stage, *age, bounds.overdue_after)).collect();
+        for (channel, taken, failed) in &seen.providers {
+            readings.push(self.provider(now, *channel, *taken, *failed));
+        }
+        readings.extend(seen.relays.iter().map(|(relay, problem)| ProblemState {
+            key: format!("pd/relay/{relay}"),
+            summary: problem.as_ref().map(|problem| format!("a mail relay rejects mail from pd: {problem}")),
+            is_solved: problem.is_none(),
+        }));
+        readings.extend(seen.blocked_providers.iter().map(|(provider, problem)| ProblemState {
+            key: format!("pd/blocked/{provider}"),
+            summary: problem.as_ref().map(|problem| format!("{provider} does not send messages: {problem}")),
+            is_solved: problem.is_none(),
+        }));
+        let disabled = &seen.disabled_subscribers;
+        readings.push(ProblemState {
+            key: "pd/subscribers".into(),
+            summary: (!disabled.is_empty()).then(|| {
+                format!("too many events were refused, so none are sent for a day: {}", disabled.join(", "))
+            }),
+            is_solved: disabled.is_empty(),
+        });
+        if let Some(margin) = seen.store.margin {
+            let bad = margin <= bounds.margin;
+            let summary = match margin {
+                0 => "the store works, but will fail if one more of its nodes does".to_owned(),
+                more => format!("only {more} more of the store's nodes may fail"),
+            };
+            readings.push(ProblemState {
+                key: "pd/store-margin".into(),
+                summary: bad.then_some(summary),
+                is_solved: !bad,
+            });
+        }
+        if let Some(skew) = seen.store.skew {
+            let summary = format!("the clock of {} is {:.1} s off", self.node, skew.as_secs_f64());
+            readings.push(ProblemState {
+                key: format!("pd/clock/{}", self.node),
+                summary: (skew >= bounds.clock).then_some(summary),
+                is_solved: skew < bounds.clock / 2,
+            });
+        }
+        readings
+    }
+
+    fn provider(&mut self, now: Duration, channel: Channel, taken: u64, failed: u64) -> ProblemState {
+        let provider = self.providers.entry(channel).or_insert_with(|| Provider::new(taken, failed));
+        let (taken, failed) = provider.recent(now, taken, failed);
+        let bound = self.bounds.provider_failures;
+        let bad = failed >= bound && failed > taken && provider.streak == 0;
+        let name = channel.spec().label.to_lowercase();
+        let summary =
+            format!("{name} does not get through: {failed} failures and {taken} successes in 5 minutes");
+        ProblemState {
+            key: format!("pd/provider/{name}"),
+            summary: bad.then_some(summary),
+            is_solved: failed * 2 < bound || provider.streak >= RECOVERY_SUCCESSES,
+        }
+    }
+}
+
+/// Computes recent counts from counts since the start.
+#[derive(Debug)]
+struct Provider {
+    /// Changed counts, and when they changed; the first is the baseline.
+    past: VecDeque<(Duration, u64, u64)>,
+    /// Successes since the last failure.
+    streak: u64,
+}
+
+impl Provider {
+    fn new(taken: u64, failed: u64) -> Self {
+        Self { past: VecDeque::from([(Duration::ZERO, taken, failed)]), streak: 0 }
+    }
+
+    /// The counts within [`PROVIDER_WINDOW`].
+    fn recent(&mut self, now: Duration, taken: u64, failed: u64) -> (u64, u64) {
+        let (_, taken_before, failed_before) = self.past.back().copied().unwrap_or((now, taken, failed));
+        if failed > failed_before {
+            self.streak = 0;
+        } else {
+            self.streak += taken - taken_before.min(taken);
+        }
+        if (taken, failed) != (taken_before, failed_before) {
+            self.past.push_back((now, taken, failed));
+        }
+        while self.past.len() > CHANGES_MAX
+            || self.past.get(1).is_some_and(|(at, _, _)| now.saturating_sub(*at) >= PROVIDER_WINDOW)
+        {
+            self.past.pop_front();
+        }
+        let (_, taken_from, failed_from) = self.past.front().copied().unwrap_or((now, taken, failed));
+        (taken - taken_from.min(taken), failed - failed_from.min(failed))
+    }
+}
+
+fn overdue_stage(stage: &str, age: Duration, bound: Duration) -> ProblemState {
+    let summary = format!("the stage {stage} is {} s behind", age.as_secs());
+    ProblemState {
+        key: format!("pd/late/{stage}"),
+        summary: (age >= bound).then_some(summary),
+        is_solved: age < bound / 2,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BOUNDS: Bounds = Bounds {
+        overdue_after: Duration::from_secs(60),
+        provider_failures: 5,
+        clock: Duration::from_secs(2),
+        margin: 0,
+        resolve_after: Duration::from_secs(90),
+    };
+
+    /// Processes that take a health sample each second, and the incidents that they open.
+    struct World {
+        processes: Vec<ProblemTracker>,
+        /// Open alerts, by when they were last triggered.
+        open: BTreeMap<String, Timestamp>,
+        story: Vec<String>,
+        events: usize,
+        now: u64,
+    }
+
+    impl World {
+        fn new(processes: usize) -> Self {
+            let processes = (0..processes).map(|n| ProblemTracker::new(BOUNDS, &format!("pd-{n}"))).collect();
+            Self { processes, open: BTreeMap::new(), story: Vec::new(), events: 0, now: 0 }
+        }
+
+        /// Runs for so many seconds; `seen` returns each process's samples.
+        fn live(&mut self, seconds: u64, seen: impl Fn(usize, u64) -> HealthSample) {
+            for _ in 0..seconds {
+                self.now += 1;
+                let wall = Timestamp::from_millis(i64::try_from(self.now * 1000).unwrap_or_default());
+                for (n, rules) in self.processes.iter_mut().enumerate() {
+                    let open = self.open.clone();
+                    let look = |key: &str| open.get(key).copied();
+                    for action in
+                        rules.events_to_send(Duration::from_secs(self.now), wall, &seen(n, self.now), &look)
+                    {
+                        self.events += 1;
+                        let key = action.key().to_owned();
+                        match action {
+                            Action::Trigger { .. } if self.open.insert(key.clone(), wall).is_none() => {
+                                self.story.push(format!("{}: {key} opens", self.now));
+                            }
+                            Action::Resolve { .. } if self.open.remove(&key).is_some() => {
+                                self.story.push(format!("{}: {key} is resolved", self.now));
+                            }
+                            Action::Trigger { .. } | Action::Resolve { .. } => {}
+                            Action::Probe => self.story.push(format!("{}: probe", self.now)),
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    fn behind(seconds: u64) -> HealthSample {
+        HealthSample { stages: vec![("incidents", Duration::from_secs(seconds))], ..HealthSample::default() }
+    }
+
+    #[test]
+    fn late_work_opens_one_incident_and_resolves_it() {
+        let mut world = World::new(1);
+        world.live(100, |_, _| behind(0));
+        world.live(100, |_, _| behind(60));
+        world.live(300, |_, _| behind(1));
+        assert_eq!(world.story, ["106: pd/late/incidents opens", "286: pd/late/incidents is resolved"]);
+    }
+
+    #[test]
+    fn around_the_bound_it_does_not_flap() {
+        let mut world = World::new(3);
+        world.live(1000, |n, now| behind(if (now / 10 + n as u64).is_multiple_of(2) { 61 } else { 59 }));
+        assert_eq!(world.story, ["6: pd/late/incidents opens"]);
+        let mut world = World::new(1);
+        world.live(1000, |_, now| behind(if now % 10 < 4 { 61 } else { 0 }));
+        assert_eq!(world.story, Vec::<String>::new(), "never for long enough");
+    }
+
+    #[test]
+    fn several_processes_share_an_incident_and_who_died_leaves_none_open() {
+        let mut world = World::new(5);
+        world.live(300, |_, _| behind(70));
+        assert_eq!(world.story.len(), 1);
+        assert!(world.events <= 15, "{}", world.events);
+        // One still sees it: the others leave it to that one.
+        world.live(300, |n, _| behind(if n == 2 { 70 } else { 0 }));
+        assert_eq!(world.story.len(), 1);
+        // That one dies.
+        world.processes.remove(2);
+        world.live(300, |_, _| behind(0));
+        assert_eq!(world.story.len(), 2, "{:?}", world.story);
+        assert!(world.story[1].ends_with("is resolved"));
+    }
+
+    #[test]
+    fn a_provider_is_bad_after_failures_and_good_after_successes() {
+        let provider = |taken, failed| HealthSample {
+            providers: vec![(Channel::Email, taken, failed)],
+            ..HealthSample::default()
+        };
+        let mut world = World::new(1);
+        world.live(60, |_, now| provider(now, 1000));
+        world.live(60, |_, _| provider(60, 1004));
+        assert_eq!(world.story, Vec::<String>::new());
+        world.live(200, |_, now| provider(60, 1004 + now));
+        assert_eq!(world.story.len(), 1, "{:?}", world.story);
+        world.live(300, |_, now| provider(60 + now, 1324));
+        assert_eq!(world.story.len(), 2, "{:?}", world.story);
+        // Half of them get through: no more failures than successes.
+        world.live(600, |_, now| provider(680 + (now - 620) / 10, 1324 + (now - 620) / 10));
+        assert_eq!(world.story.len(), 2, "{:?}", world.story);
+    }
+
+    #[test]
+    fn a_relay_that_takes_no_mail_is_told_until_it_does() {
+        let refuses = |problem: Option<&str>| HealthSample {
+            relays: vec![("smtp://mx:25".to_owned(), problem.map(str::to_owned))],
+            ..HealthSample::default()
+        };
+        let mut world = World::new(2);
+        world.live(10, |_, _| refuses(None));
+        world.live(300, |n, _| refuses(Some("relay denied; log in").filter(|_| n == 1)));
+        world.live(200, |_, _| refuses(None));
+        let story: Vec<_> = world.story.iter().filter_map(|line| line.split_once(": ")).collect();
+        assert_eq!(story[0], ("16", "pd/relay/smtp://mx:25 opens"));
+        assert_eq!((story[1].1, story.len()), ("pd/relay/smtp://mx:25 is resolved", 2));
+    }
+
+    #[test]
+    fn a_provider_that_needs_an_administrator_is_one_incident() {
+        let sample = |problem: Option<&str>| HealthSample {
+            blocked_providers: vec![("sms/twilio".to_owned(), problem.map(str::to_owned))],
+            ..HealthSample::default()
+        };
+        let mut world = World::new(2);
+        world.live(10, |_, _| sample(None));
+        world.live(300, |_, _| sample(Some("no balance; top it up")));
+        world.live(200, |_, _| sample(None));
+        let story: Vec<_> = world.story.iter().filter_map(|line| line.split_once(": ")).collect();
+        assert_eq!(story[0], ("16", "pd/blocked/sms/twilio opens"));
+        assert_eq!((story[1].1, story.len()), ("pd/blocked/sms/twilio is resolved", 2));
+    }
+
+    #[test]
+    fn margin_and_clock() {
+        let store = |margin, skew| HealthSample {
+            store: StoreHealth { margin: Some(margin), skew: Some(Duration::from_millis(skew)) },
+            ..HealthSample::default()
+        };
+        let mut world = World::new(2);
+        world.live(60, |_, _| store(1, 100));
+        world.live(60, |n, _| store(0, if n == 1 { 2500 } else { 0 }));
+        world.live(300, |_, _| store(2, 1500));
+        world.live(100, |_, _| store(2, 10));
+        let story: Vec<_> =
+            world.story.iter().filter_map(|line| line.split_once(": ")).map(|(_, what)| what).collect();
+        let all = [
+            "pd/store-margin opens",
+            "pd/clock/pd-1 opens",
+            "pd/store-margin is resolved",
+            "pd/clock/pd-1 is resolved",
+        ];
+        assert_eq!(story, all);
+    }
+
+    #[test]
+    fn what_is_not_taken_is_said_again_and_a_store_that_fails_is_probed() {
+        let mut rules = ProblemTracker::new(BOUNDS, "pd-1");
+        let wall = Timestamp::from_millis(0);
+        let mut said = Vec::new();
+        for second in 0..40 {
+            let now = Duration::from_secs(second);
+            for action in rules.events_to_send(now, wall, &behind(70), &|_| None) {
+                rules.retry_soon(&action, now);
+                said.push(second);
+            }
+        }
+        assert_eq!(said, [5, 15, 25, 35]);
+        let mut world = World::new(1);
+        world.live(35, |_, _| HealthSample { failing: Some("read-only".into()), ..HealthSample::default() });
+        assert_eq!(world.story, ["1: probe", "11: probe", "21: probe", "31: probe"]);
+    }
+}

@@ -1,0 +1,169 @@
+//! Appends entries to the stage's journal, and applies them once they are durable.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::mutants::{self, Mutant};
+use pd_store::journal::{self, AppendResult, Entry, Seq};
+
+use super::batch::BatchResult;
+use super::cursor_check::AppendCheck;
+use super::pending_cursors::PendingCursors;
+use super::size::grown;
+use super::{Body, Error, Loop, Stage, WorkKind};
+
+impl<S: Stage> Loop<S> {
+    /// Retries until the result is known; `own` is the number of local inputs in the entry.
+    pub(super) async fn append(
+        &mut self,
+        entry: Entry,
+        body: Body<S::Fact>,
+        state: S::State,
+        (inputs, own): (usize, usize),
+    ) -> Result<BatchResult, Error> {
+        let mut backoff = self.settings.backoff();
+        loop {
+            let at = self.replica.next;
+            let (answer, took) = self.attempt(at, &entry).await?;
+            if answer.is_ok() {
+                self.note_append_answered();
+            }
+            match answer {
+                Ok(AppendResult::Appended) => {
+                    self.latency.note(took);
+                    self.publish(&entry, body, state, (inputs, own));
+                    return Ok(BatchResult::Progress);
+                }
+                Ok(AppendResult::Taken(_)) if mutants::is(Mutant::TakenIgnored) => {
+                    self.publish(&entry, body, state, (inputs, own));
+                    return Ok(BatchResult::Progress);
+                }
+                Ok(AppendResult::Taken(theirs)) => {
+                    self.latency.note(took);
+                    if self.is_verified() {
+                        self.apply(&theirs)?;
+                    } else {
+                        self.catch_up().await?;
+                    }
+                    // Another process's entry took the slot. This process still owns the work.
+                    self.ownership.record_local_work(WorkKind::Consuming, self.env.clock.monotonic());
+                    self.start_over();
+                    return Ok(BatchResult::Progress);
+                }
+                Ok(AppendResult::Sealed) => {
+                    // The slot was truncated while this process was suspended. Its facts were decided on an old state:
+                    // drop them and decide their inputs again.
+                    self.catch_up().await?;
+                    self.start_over();
+                    return Ok(BatchResult::Progress);
+                }
+                Err(error) => {
+                    // The slot is not the next one: the journal is shorter than this replica.
+                    if matches!(error, journal::Error::Invalid(_)) {
+                        match self.replica.check_position(&*self.store, &self.journal).await {
+                            Ok(()) | Err(Error::Store(_)) => {}
+                            Err(error) => return Err(error),
+                        }
+                    }
+                    self.note_append_failure(&error, entry.at);
+                    if !self.env.sleep(backoff.next_pause(&*self.env.ids)).await {
+                        return Ok(BatchResult::Shutdown);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Appends once, after checking that the journal continues from this replica.
+    async fn attempt(
+        &mut self,
+        at: Seq,
+        entry: &Entry,
+    ) -> Result<(Result<AppendResult, journal::Error>, Duration), Error> {
+        match self.check_append().await {
+            Ok(AppendCheck::Current) => {}
+            // What precedes the slot was truncated, and so was the slot.
+            Ok(AppendCheck::Behind) => return Ok((Ok(AppendResult::Sealed), Duration::ZERO)),
+            Err(Error::Store(error)) => return Ok((Err(error), Duration::ZERO)),
+            Err(error) => return Err(error),
+        }
+        let began = self.env.clock.monotonic();
+        let tried = self.append_and_read(at, entry).await?;
+        if matches!(tried.0, Ok(AppendResult::Appended)) {
+            // The entry is the last one, so all earlier entries are known.
+            (self.verified_at, self.known_until) = (began, began);
+        }
+        Ok(tried)
+    }
+
+    /// Appends once, and reads the sources meanwhile.
+    async fn append_and_read(
+        &mut self,
+        at: Seq,
+        entry: &Entry,
+    ) -> Result<(Result<AppendResult, journal::Error>, Duration), Error> {
+        let clock = Arc::clone(&self.env.clock);
+        let began = clock.monotonic();
+        let appending = async {
+            let answer = self.store.append(&self.journal, at, entry.clone()).await;
+            (answer, clock.monotonic().saturating_sub(began))
+        };
+        if !self.ownership.owns(WorkKind::Consuming) {
+            return Ok(appending.await);
+        }
+        let world = self.env.clone();
+        let (answer, read) =
+            tokio::join!(appending, self.sources.refill(&self.stage, |log| world.store(log)));
+        match read {
+            Ok(failure) => self.note_read(failure),
+            // Others may have consumed it long ago: that is checked before the next batch.
+            Err(Error::CursorMismatch { .. }) if !self.ownership.is_alone() => {}
+            Err(error) => return Err(error),
+        }
+        Ok(answer)
+    }
+
+    /// Applies a local entry that is durable.
+    fn publish(
+        &mut self,
+        entry: &Entry,
+        body: Body<S::Fact>,
+        state: S::State,
+        (inputs, own): (usize, usize),
+    ) {
+        self.record_local_work(&body, &state);
+        self.replica.state = Arc::new(state);
+        self.replica.advance(entry.id, &body.cursors, &body.dropped);
+        self.record_history();
+        self.pending_cursors = PendingCursors::default();
+        self.finish_local_inputs(own);
+        self.poison.forget_consumed(&self.replica.cursors);
+        self.limit = grown(self.limit, inputs + own, entry.body.len()).min(self.settings.batch_max);
+        let now = self.env.clock.monotonic();
+        (self.appended_at, self.followed_at) = (Some(now), now);
+        self.publish_replica();
+        let followed_at = (!self.ownership.is_alone()).then_some(entry.at);
+        self.status.send_modify(|status| {
+            status.followed_at = followed_at;
+            status.appended_at = Some(entry.at);
+            status.appends += 1;
+            status.inputs += inputs as u64;
+            status.blocked = None;
+        });
+        if !mutants::is(Mutant::SendBeforeClaim) {
+            self.stage.on_appended(&body.facts, &self.replica.state);
+        }
+    }
+
+    /// Returns to the recorded cursors, so that inputs without a recorded result are decided again.
+    pub(super) fn start_over(&mut self) {
+        self.pending_cursors = PendingCursors::default();
+        self.sources.rewind(&self.replica.cursors);
+        self.publish_replica();
+    }
+
+    pub(super) fn publish_replica(&self) {
+        self.publish.send_replace(Arc::new(self.replica.clone()));
+        self.publish_state.send_replace(Arc::clone(&self.replica.state));
+    }
+}

@@ -1,0 +1,178 @@
+//! One round of the loop: the waiting inputs that this process has to decide become an entry.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use pd_store::journal::{ENTRY_BYTES_MAX, Entry};
+
+use super::crash_marker::last_positions;
+use super::pending_cursors::PendingCursors;
+use super::poison_tracker::panic_text;
+use super::run::BatchInputs;
+use super::source::Batch;
+use super::{Body, Error, FORMAT, Lanes, Loop, Stage, WorkKind};
+
+/// Pause before due timers that led to no fact are decided again.
+const FRUITLESS_PAUSE: Duration = Duration::from_millis(50);
+
+pub(super) enum BatchResult {
+    /// Something was appended or applied.
+    Progress,
+    /// There was nothing to append.
+    Nothing,
+    /// The process shuts down.
+    Shutdown,
+}
+
+impl<S: Stage> Loop<S> {
+    /// Decides one batch and appends the result.
+    pub(super) async fn process_batch(&mut self) -> Result<BatchResult, Error> {
+        let limit = self.limit_now();
+        let consumes = self.ownership.owns(WorkKind::Consuming);
+        if self.local_inputs.is_empty() {
+            self.batch_inputs = BatchInputs::All;
+        }
+        let mut batch = self.sources.take(if self.batch_inputs == BatchInputs::LocalOnly || !consumes {
+            0
+        } else {
+            limit
+        });
+        let now = self.env.clock.now();
+        let due = self.next_due().is_some_and(|at| at <= now)
+            && self.not_before.is_none_or(|at| at <= self.env.clock.monotonic());
+        if batch.inputs.is_empty() && batch.cursors.is_empty() && self.local_inputs.is_empty() && !due {
+            return Ok(BatchResult::Nothing);
+        }
+        self.poison.replace_quarantined(&self.stage, &mut batch);
+        // Only an entry without other work shows whether there was work that nobody did. The rest is merely delayed.
+        let on_trial = !batch.inputs.is_empty() && self.ownership.is_unproven(WorkKind::Consuming);
+        let own = if on_trial || self.batch_inputs == BatchInputs::JournalsFirst {
+            0
+        } else {
+            self.local_inputs.len().min(limit)
+        };
+        batch.inputs.extend(self.local_inputs[..own].iter().cloned());
+        if !on_trial {
+            let lanes =
+                if self.ownership.is_alone() { Lanes::All } else { Lanes::of(&self.ownership.owned()) };
+            batch.inputs.extend(self.stage.extra_inputs(&self.replica.state, &lanes));
+        }
+        let Some((facts, state)) = self.decide(&batch, own, now) else { return Ok(BatchResult::Progress) };
+        self.not_before =
+            facts.is_empty().then(|| self.env.clock.monotonic() + FRUITLESS_PAUSE).filter(|_| due);
+        self.pending_cursors.record(&batch.cursors);
+        let (cursors, dropped) = if consumes {
+            (self.pending_cursors.for_entry(!facts.is_empty()), self.sources.dropped(&self.replica.cursors))
+        } else {
+            ((!facts.is_empty()).then(Vec::new), Vec::new())
+        };
+        let Some(cursors) = cursors else {
+            self.finish_local_inputs(own);
+            return Ok(BatchResult::Nothing);
+        };
+        let body = Body { cursors, dropped, facts };
+        let bytes = body.encode();
+        if bytes.len() > ENTRY_BYTES_MAX {
+            let reason = format!("the entry would have {} bytes, more than {ENTRY_BYTES_MAX}", bytes.len());
+            self.split_or_quarantine(&batch, own, &Arc::from(reason));
+            return Ok(BatchResult::Progress);
+        }
+        let entry = self.entry(now, bytes);
+        if mutants::is(Mutant::SendBeforeClaim) {
+            self.stage.on_appended(&body.facts, &Arc::new(state.clone()));
+        }
+        if mutants::is(Mutant::CursorApart) && !body.facts.is_empty() && !body.cursors.is_empty() {
+            let Body { cursors, dropped, facts } = body;
+            let apart = Body { cursors: Vec::new(), dropped: Vec::new(), facts };
+            self.append(self.entry(now, apart.encode()), apart, state.clone(), (0, own)).await?;
+            let body = Body { cursors, dropped, facts: Vec::new() };
+            return self
+                .append(self.entry(now, body.encode()), body, state, (batch.positions.len(), 0))
+                .await;
+        }
+        self.append(entry, body, state, (batch.positions.len(), own)).await
+    }
+
+    fn entry(&self, now: Timestamp, body: Bytes) -> Entry {
+        Entry { id: self.env.ids.uuid(now), writer: self.env.process, at: now, format: FORMAT, body }
+    }
+
+    /// Runs the rules and catches panics. `None` if they failed: the batch is tried again, smaller or without the input
+    /// that made them fail.
+    fn decide(
+        &mut self,
+        batch: &Batch<S::Input>,
+        own: usize,
+        now: Timestamp,
+    ) -> Option<(Vec<S::Fact>, S::State)> {
+        let alone = batch.positions.len() == 1 && self.poison.is_suspected(&batch.positions[0]);
+        self.crash_marker.begin(&last_positions(&batch.positions), alone);
+        self.settings.watchdog.begin(self.env.clock.monotonic());
+        let state = &self.replica.state;
+        let decided = catch_unwind(AssertUnwindSafe(|| S::decide(state, &batch.inputs, now)));
+        self.settings.watchdog.end();
+        self.crash_marker.end();
+        match decided {
+            Ok(decided) => Some(decided),
+            Err(panic) => {
+                let reason: Arc<str> = Arc::from(format!("the rules failed: {}", panic_text(&*panic)));
+                tracing::error!(stage = %self.journal, inputs = batch.inputs.len(), %reason, "a batch cannot be decided");
+                self.split_or_quarantine(batch, own, &reason);
+                None
+            }
+        }
+    }
+
+    /// Has the batch tried again in smaller pieces, or gives it up if it is a single input.
+    fn split_or_quarantine(&mut self, batch: &Batch<S::Input>, own: usize, reason: &Arc<str>) {
+        self.pending_cursors = PendingCursors::default();
+        self.sources.rewind(&self.replica.cursors);
+        if !batch.positions.is_empty() {
+            // There is work here, although it leads to no entry as it is.
+            self.ownership.record_local_work(WorkKind::Consuming, self.env.clock.monotonic());
+        }
+        match (batch.positions.len(), own) {
+            (0 | 1, 0) | (0, 1) => self.quarantine(batch, own, reason),
+            (1.., 1..) => self.batch_inputs = BatchInputs::JournalsFirst,
+            (size, 0) | (0, size) => self.limit = (size / 2).max(1),
+        }
+    }
+
+    /// Removes decided local inputs; `own` is their number.
+    pub(super) fn finish_local_inputs(&mut self, own: usize) {
+        self.local_inputs.drain(..own);
+        if self.batch_inputs == BatchInputs::JournalsFirst {
+            self.batch_inputs = BatchInputs::LocalOnly;
+        }
+    }
+
+    /// A single input makes the rules fail: it is quarantined. A local one is in no journal and is dropped.
+    fn quarantine(&mut self, batch: &Batch<S::Input>, own: usize, reason: &Arc<str>) {
+        match batch.positions.first() {
+            Some(place) => {
+                self.status.send_modify(|status| status.poisoned += 1);
+                self.poison.quarantine(place, reason);
+            }
+            None if own == 0 => {
+                tracing::error!(%reason, "the rules fail without any input; retrying");
+                self.status.send_modify(|status| status.blocked = Some(reason.to_string()));
+                self.stuck = true;
+            }
+            None => {
+                self.status.send_modify(|status| status.poisoned += 1);
+                tracing::error!(%reason, "local input dropped");
+                self.local_inputs.drain(..own);
+            }
+        }
+    }
+
+    /// Maximum number of inputs in the next batch: one while something is suspected.
+    fn limit_now(&mut self) -> usize {
+        self.poison.forget_consumed(&self.replica.cursors);
+        if self.poison.has_suspects() { 1 } else { self.limit }
+    }
+}

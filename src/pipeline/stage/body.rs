@@ -1,0 +1,106 @@
+//! The body of a stage's entry: cursors and facts, together or not at all.
+
+use std::str::FromStr;
+
+use bytes::Bytes;
+use pd_base::fields::is_default;
+use pd_store::journal::{Entry, JournalName, Seq};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use uuid::Uuid;
+
+use super::Error;
+
+/// Format of the entries that this release writes. JSON: `{"cursors":[…],"facts":[…]}`.
+pub const FORMAT: u16 = 1;
+
+/// How far a source has been consumed.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Cursor {
+    /// The next entry to consume.
+    pub next: Seq,
+    /// How many of its inputs have been consumed already.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub skip: u32,
+    /// Id of the entry before `next`, to detect a store restored from a backup; nil at 0, and where recovery accepted
+    /// that the entry before is gone.
+    pub previous: Uuid,
+}
+
+impl Default for Cursor {
+    fn default() -> Self {
+        Self { next: Seq::FIRST, skip: 0, previous: Uuid::nil() }
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Body<F> {
+    /// The cursors that moved.
+    pub cursors: Vec<(JournalName, Cursor)>,
+    /// The journals that are not consumed any more.
+    #[serde(default = "Vec::new", skip_serializing_if = "Vec::is_empty")]
+    pub dropped: Vec<JournalName>,
+    pub facts: Vec<F>,
+}
+
+impl<F: Serialize> Body<F> {
+    pub fn encode(&self) -> Bytes {
+        Bytes::from(serde_json::to_vec(self).expect("facts have string keys and no failing serialisers"))
+    }
+}
+
+/// Reads the facts of an entry that are `wanted`, in order; `None` for each skipped one. Only a fact whose name is known
+/// is skipped, so that none of a newer release is missed.
+///
+/// # Errors
+/// When this release does not know the format or a fact.
+pub fn filter_facts<F: DeserializeOwned, N: FromStr>(
+    log: &JournalName,
+    seq: Seq,
+    entry: &Entry,
+    wanted: impl Fn(N) -> bool,
+) -> Result<Vec<Option<F>>, Error> {
+    let unreadable = |reason: String| Error::Unreadable { log: log.clone(), seq, reason };
+    check_format(log, seq, entry)?;
+    let raw: Raw<'_> = serde_json::from_slice(&entry.body).map_err(|error| unreadable(error.to_string()))?;
+    let read = |fact: &&RawValue| {
+        let name = name_of(fact.get()).and_then(|name| name.parse().ok());
+        if name.is_some_and(|name| !wanted(name)) {
+            return Ok(None);
+        }
+        serde_json::from_str(fact.get()).map(Some).map_err(|error| unreadable(error.to_string()))
+    };
+    raw.facts.iter().map(read).collect()
+}
+
+#[derive(Deserialize)]
+struct Raw<'a> {
+    #[serde(borrow)]
+    facts: Vec<&'a RawValue>,
+}
+
+/// A fact's name is the only key of its object.
+fn name_of(fact: &str) -> Option<&str> {
+    fact.strip_prefix("{\"")?.split_once('"').map(|(name, _)| name)
+}
+
+fn check_format(log: &JournalName, seq: Seq, entry: &Entry) -> Result<(), Error> {
+    if entry.format == FORMAT {
+        return Ok(());
+    }
+    let reason = format!("its format is {}, and this release reads {FORMAT}", entry.format);
+    Err(Error::Unreadable { log: log.clone(), seq, reason })
+}
+
+impl<F: DeserializeOwned> Body<F> {
+    /// Fails if this release does not know the format or a fact.
+    pub fn decode(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Self, Error> {
+        check_format(log, seq, entry)?;
+        serde_json::from_slice(&entry.body).map_err(|error| Error::Unreadable {
+            log: log.clone(),
+            seq,
+            reason: error.to_string(),
+        })
+    }
+}

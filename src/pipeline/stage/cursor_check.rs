@@ -1,0 +1,140 @@
+//! Checks that the entry before a cursor or a replica is still the same, to detect a store restored from a backup.
+
+use std::time::Duration;
+
+use pd_base::mutants::{self, Mutant};
+use pd_store::journal::{self, FailureKind, JournalName, JournalStore, ReadResult, Seq};
+
+use super::replica::NewEntries;
+use super::{Cursor, Error, Loop, Stage};
+
+/// How long a check stays valid. Restoring a store takes longer, and meanwhile it answers nobody; so whoever has
+/// checked it within this time still uses the same store.
+const CHECK_VALID_FOR: Duration = Duration::from_secs(1);
+
+/// Maximum number of checks before an append, if each takes longer than [`CHECK_VALID_FOR`]: such a slow store must not
+/// prevent all appends.
+const CHECKS_MAX: u32 = 2;
+
+/// What precedes a cursor.
+enum CursorCheck {
+    /// The entry that was consumed.
+    Matches,
+    /// It was truncated.
+    Truncated { first: Seq },
+    /// Another entry or none, as described.
+    Differs(String),
+}
+
+async fn compare_cursor(
+    journal: &dyn JournalStore,
+    log: &JournalName,
+    cursor: &Cursor,
+) -> Result<CursorCheck, journal::Error> {
+    let Some(before) = cursor.next.0.checked_sub(1) else { return Ok(CursorCheck::Matches) };
+    // Recovery sets such a cursor where the entry before is gone for good: there is nothing to compare.
+    if cursor.previous.is_nil() {
+        return Ok(CursorCheck::Matches);
+    }
+    Ok(match journal.read(log, Seq(before), 1).await? {
+        ReadResult::Run { entries, .. } => match entries.first() {
+            Some(entry) if entry.id == cursor.previous => CursorCheck::Matches,
+            Some(entry) => CursorCheck::Differs(format!("it is {}", entry.id)),
+            // A read may miss an entry that exists: it was seen once.
+            None if !mutants::is(Mutant::GapIsLoss) && journal.extent(log).await?.next >= cursor.next => {
+                let reason =
+                    format!("the entry before {} of the journal {log} is not visible yet", cursor.next);
+                return Err(journal::Error::Unavailable { reason, kind: FailureKind::NotDone });
+            }
+            None => CursorCheck::Differs("the journal ends before it".to_owned()),
+        },
+        ReadResult::Truncated { first } => CursorCheck::Truncated { first },
+    })
+}
+
+/// Fails if the entry before the cursor is not the one that was consumed.
+pub(super) async fn check_cursor(
+    journal: &dyn JournalStore,
+    log: &JournalName,
+    cursor: &Cursor,
+) -> Result<(), Error> {
+    let found = match compare_cursor(journal, log, cursor).await? {
+        CursorCheck::Matches => return Ok(()),
+        CursorCheck::Truncated { first } => format!("everything below {first} is gone"),
+        CursorCheck::Differs(found) => found,
+    };
+    Err(cursor_mismatch(log, cursor, found))
+}
+
+fn cursor_mismatch(log: &JournalName, cursor: &Cursor, found: String) -> Error {
+    Error::CursorMismatch { log: log.clone(), next: cursor.next, expected: cursor.previous, found }
+}
+
+/// Whether a process may append after its replica.
+pub(super) enum AppendCheck {
+    Current,
+    /// This process was suspended: others have continued, and truncated what it knows.
+    Behind,
+}
+
+impl<S: Stage> Loop<S> {
+    /// Whether the journal was checked recently. A process with exclusive use of its store need not check: nobody else
+    /// can have replaced it.
+    pub(super) fn is_verified(&self) -> bool {
+        self.ownership.is_alone()
+            || self.env.clock.monotonic().saturating_sub(self.verified_at) < CHECK_VALID_FOR
+    }
+
+    /// Makes sure that the own journal continues from this replica, unless that was checked recently.
+    pub(super) async fn check_append(&mut self) -> Result<AppendCheck, Error> {
+        for _ in 0..CHECKS_MAX {
+            if self.is_verified() {
+                break;
+            }
+            let asked_at = self.env.clock.monotonic();
+            match self.compare_replica().await? {
+                CursorCheck::Matches => self.verified_at = asked_at,
+                CursorCheck::Truncated { first } if self.is_at_the_end().await => {
+                    let found = format!("everything below {first} is gone, and nothing follows");
+                    return Err(cursor_mismatch(&self.journal, &self.replica.cursor(), found));
+                }
+                CursorCheck::Truncated { .. } => return Ok(AppendCheck::Behind),
+                CursorCheck::Differs(found) => {
+                    return Err(cursor_mismatch(&self.journal, &self.replica.cursor(), found));
+                }
+            }
+        }
+        Ok(AppendCheck::Current)
+    }
+
+    /// Reads new entries, and checks that they belong to the same journal. A store may have been restored to an older
+    /// copy and have grown beyond this replica again; a check after the read shows that.
+    pub(super) async fn read_verified(&mut self) -> Result<NewEntries<S>, Error> {
+        let asked_at = self.env.clock.monotonic();
+        let news = self.replica.read_new(&*self.store, &self.journal).await?;
+        let NewEntries::Entries(entries) = &news else { return Ok(news) };
+        if entries.is_empty() || self.ownership.is_alone() {
+            return Ok(news);
+        }
+        if asked_at.saturating_sub(self.verified_at) >= CHECK_VALID_FOR {
+            match self.compare_replica().await? {
+                CursorCheck::Matches => {}
+                CursorCheck::Truncated { .. } => {
+                    return self.replica.reload(&*self.store, &self.journal).await;
+                }
+                CursorCheck::Differs(found) => {
+                    return Err(cursor_mismatch(&self.journal, &self.replica.cursor(), found));
+                }
+            }
+        }
+        self.verified_at = asked_at;
+        Ok(news)
+    }
+
+    async fn compare_replica(&mut self) -> Result<CursorCheck, Error> {
+        if mutants::is(Mutant::GroundTakenForGranted) {
+            return Ok(CursorCheck::Matches);
+        }
+        Ok(compare_cursor(&*self.store, &self.journal, &self.replica.cursor()).await?)
+    }
+}

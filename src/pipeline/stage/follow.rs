@@ -1,0 +1,211 @@
+//! Follows what other processes append, and decides which work this process takes over.
+
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_store::journal::Entry;
+
+use super::ownership::{DueWork, TakeoverInput};
+use super::replica::NewEntries;
+use super::wakeup::WakeReasons;
+use super::{Body, Error, Loop, Sharing, Stage, WakeReason, WorkKind};
+
+/// Minimum pause between two reads of the own journal, however often the stage is woken.
+const FOLLOW_MIN: Duration = Duration::from_millis(20);
+
+impl<S: Stage> Loop<S> {
+    /// Applies what others have appended, once per poll interval, whatever the load.
+    pub(super) async fn follow(&mut self, rung: WakeReasons) -> Result<(), Error> {
+        let Sharing::Shared(many) = &self.settings.sharing else { return Ok(()) };
+        let since = self.env.clock.monotonic().saturating_sub(self.followed_at);
+        if since >= many.poll || (rung.has(WakeReason::ThisStage) && since >= FOLLOW_MIN) {
+            self.catch_up().await?;
+        }
+        Ok(())
+    }
+
+    /// Applies some of what others have appended. Returns whether there was any.
+    pub(super) async fn catch_up(&mut self) -> Result<bool, Error> {
+        let asked_at = self.env.clock.now();
+        self.followed_at = self.env.clock.monotonic();
+        let next = self.replica.next;
+        let mut moved = false;
+        let news = self.read_verified().await;
+        if news.is_ok() {
+            self.known_until = self.followed_at;
+        }
+        match news {
+            Ok(NewEntries::Entries(entries)) => {
+                for entry in &entries {
+                    moved |= self.apply(entry)?;
+                }
+                if entries.is_empty() && !self.ownership.is_alone() {
+                    self.status.send_modify(|status| status.followed_at = Some(asked_at));
+                }
+            }
+            Ok(NewEntries::Snapshot(replica)) => {
+                self.replica = *replica;
+                self.verified_at = self.followed_at;
+                self.ownership.slept(self.env.clock.monotonic());
+                moved = true;
+            }
+            Err(Error::Store(error)) => self.note_read(Some(error)),
+            Err(error) => return Err(error),
+        }
+        if moved {
+            self.start_over();
+        } else if next != self.replica.next {
+            self.publish_replica();
+        }
+        Ok(next != self.replica.next)
+    }
+
+    /// Applies a durable entry of another process. Returns whether it consumed anything.
+    pub(super) fn apply(&mut self, theirs: &Entry) -> Result<bool, Error> {
+        let timers = self.due_timers();
+        let body = self.replica.apply(&self.journal, theirs)?;
+        if let Sharing::Shared(many) = &self.settings.sharing
+            && theirs.writer != self.env.process
+        {
+            let now = self.env.clock.monotonic();
+            many.dead_peers.record_alive(theirs.writer, now);
+            for duty in self.work_done(&body, timers, &self.replica.state) {
+                self.ownership.record_remote_work(duty, theirs.writer, now);
+            }
+        }
+        self.record_history();
+        Ok(!body.cursors.is_empty())
+    }
+
+    /// Records which work a local entry did; `state` is the state after it.
+    pub(super) fn record_local_work(&mut self, body: &Body<S::Fact>, state: &S::State) {
+        if self.ownership.is_alone() {
+            return;
+        }
+        let now = self.env.clock.monotonic();
+        let trial = self.ownership.is_unproven(WorkKind::Consuming);
+        for duty in self.work_done(body, self.due_timers(), state) {
+            // There was work, and the process that did such work before has not done it. Inputs that led to no entry
+            // prove nothing, and a lane may be left to others on purpose.
+            if let (Sharing::Shared(many), Some(from), WorkKind::Consuming | WorkKind::Timers) =
+                (&self.settings.sharing, self.ownership.takes_over_from(duty), duty)
+            {
+                many.dead_peers.record_takeover(from, now, many.stall_timeout);
+            }
+            self.ownership.record_local_work(duty, now);
+        }
+        if trial && !self.ownership.is_unproven(WorkKind::Consuming) {
+            self.sources.hint(|_| true);
+        }
+    }
+
+    /// Which kinds of work an entry did; `state` is the state after it.
+    fn work_done(&self, body: &Body<S::Fact>, timers: Option<Timestamp>, state: &S::State) -> Vec<WorkKind> {
+        let mut served = Vec::new();
+        if !body.cursors.is_empty() {
+            served.push(WorkKind::Consuming);
+        }
+        if timers.is_some_and(|at| self.stage.next_due(state) != Some(at)) {
+            served.push(WorkKind::Timers);
+        }
+        for lane in body.facts.iter().filter_map(|fact| S::lane_of(state, fact)) {
+            if !served.contains(&WorkKind::Lane(lane)) {
+                served.push(WorkKind::Lane(lane));
+            }
+        }
+        served
+    }
+
+    fn due_timers(&self) -> Option<Timestamp> {
+        self.stage.next_due(&self.replica.state).filter(|at| *at <= self.env.clock.now())
+    }
+
+    /// Reads new entries of the sources, or only checks for work if another process consumes them.
+    pub(super) async fn read_sources(&mut self) -> Result<(), Error> {
+        let world = self.env.clone();
+        let read = if self.ownership.owns(WorkKind::Consuming) {
+            self.sources.refill(&self.stage, |log| world.store(log)).await
+        } else {
+            let Sharing::Shared(many) = &self.settings.sharing else { return Ok(()) };
+            let now = world.clock.monotonic();
+            if self.sources_checked_at.is_some_and(|at| now.saturating_sub(at) < many.check_interval) {
+                return Ok(());
+            }
+            self.sources_checked_at = Some(now);
+            self.sources.check_for_work(&self.stage, |log| world.store(log)).await
+        };
+        match read {
+            Ok(failure) => self.note_read(failure),
+            // A process that was suspended may have cursors that others have passed and truncated.
+            Err(error @ Error::CursorMismatch { .. }) if !self.ownership.is_alone() => {
+                if self.catch_up().await? {
+                    self.start_over();
+                } else if self.is_at_the_end().await {
+                    return Err(error);
+                }
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Whether the own journal certainly ends at this replica. A read that shows nothing, or fails, does not prove
+    /// that.
+    pub(super) async fn is_at_the_end(&mut self) -> bool {
+        match self.store.extent(&self.journal).await {
+            // Shorter: its store was restored, and nothing will follow either.
+            Ok(extent) => extent.next <= self.replica.next,
+            Err(error) => {
+                self.note_read(Some(error));
+                false
+            }
+        }
+    }
+
+    /// Decides which work this process takes over.
+    pub(super) fn decide_takeovers(&mut self) {
+        let Sharing::Shared(many) = &self.settings.sharing else { return };
+        let state = &self.replica.state;
+        let now = self.env.clock.now();
+        let due = |duty, head| DueWork { kind: duty, head, last_choice: false };
+        let mut all = Vec::new();
+        if self.sources.waiting() > 0 || !self.drained().is_empty() {
+            all.push(due(WorkKind::Consuming, 0));
+        }
+        all.extend(
+            self.due_timers().map(|at| due(WorkKind::Timers, u128::from(at.as_millis().unsigned_abs()))),
+        );
+        let lanes = self.stage.lanes(state).into_iter().filter(|lane| lane.due <= now);
+        all.extend(lanes.map(|lane| DueWork {
+            kind: WorkKind::Lane(lane.name),
+            head: lane.head,
+            last_choice: lane.last_choice,
+        }));
+        let p99 = self.latency.percentile(99).max(*many.append_p99.borrow());
+        let silent = many.dead_peers.all();
+        let moment = TakeoverInput {
+            // What others did since then is unknown, and with slow reads that is long ago.
+            now: self.known_until,
+            stall_timeout: many.stall_timeout.max((p99 * many.stall_p99_factor).min(many.stall_timeout_max)),
+            clock_is_off: *many.clock_is_off.borrow(),
+            dead_peers: &silent,
+        };
+        for (duty, from) in self.ownership.decide(&all, &moment, |limit| self.env.ids.jitter(limit)) {
+            tracing::info!(stage = %self.journal, ?duty, %from, "taking over work of an unresponsive process");
+        }
+    }
+
+    /// Releases work that was taken over and led to nothing: it needed nobody.
+    pub(super) fn release_unproven(&mut self) {
+        if self.ownership.is_alone() {
+            return;
+        }
+        let now = self.env.clock.monotonic();
+        let more = self.sources.waiting() > 0 || self.read_failed;
+        for duty in self.ownership.owned() {
+            if self.ownership.is_unproven(duty) && !(duty == WorkKind::Consuming && more) {
+                self.ownership.release(duty, now);
+            }
+        }
+    }
+}

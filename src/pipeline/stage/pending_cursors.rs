@@ -1,0 +1,62 @@
+//! Cursors that have moved and are not recorded yet.
+
+use pd_store::journal::JournalName;
+
+use super::{Cursor, WakeReason};
+
+/// Cursors are recorded with the next fact, or after this many batches without one.
+const BATCHES_MAX: u32 = 256;
+
+#[derive(Default)]
+pub(super) struct PendingCursors {
+    cursors: Vec<(JournalName, Cursor)>,
+    /// Number of batches that moved them.
+    batches: u32,
+}
+
+impl PendingCursors {
+    pub(super) fn record(&mut self, cursors: &[(JournalName, Cursor)]) {
+        for (log, cursor) in cursors {
+            self.cursors.retain(|(other, _)| other != log);
+            self.cursors.push((log.clone(), cursor.clone()));
+        }
+        self.batches += u32::from(!cursors.is_empty());
+    }
+
+    /// The cursors for the next entry; `None` if none is needed. Cursors of doors are recorded at once. Those of the
+    /// other stage may wait for the next fact: otherwise the two stages would answer each other for ever.
+    pub(super) fn for_entry(&self, has_facts: bool) -> Option<Vec<(JournalName, Cursor)>> {
+        let may_wait =
+            self.cursors.iter().all(|(log, _)| WakeReason::for_journal(log) == WakeReason::OtherStage);
+        if !has_facts && (self.cursors.is_empty() || (may_wait && self.batches < BATCHES_MAX)) {
+            return None;
+        }
+        Some(self.cursors.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn doors_are_recorded_at_once_and_the_other_stage_with_the_next_fact() {
+        let mut unrecorded = PendingCursors::default();
+        assert_eq!(unrecorded.for_entry(false), None);
+        assert_eq!(unrecorded.for_entry(true), Some(Vec::new()));
+        let moved = |log: JournalName| vec![(log, Cursor::default())];
+        for _ in 1..BATCHES_MAX {
+            unrecorded.record(&moved(JournalName::notify()));
+            assert_eq!(unrecorded.for_entry(false), None);
+        }
+        unrecorded.record(&moved(JournalName::notify()));
+        assert_eq!(unrecorded.for_entry(false), Some(moved(JournalName::notify())));
+
+        let mut unrecorded = PendingCursors::default();
+        let events = JournalName::door_events(Uuid::nil());
+        unrecorded.record(&moved(events.clone()));
+        assert_eq!(unrecorded.for_entry(false), Some(moved(events)));
+    }
+}

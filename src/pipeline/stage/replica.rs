@@ -1,0 +1,265 @@
+//! A stage's state at one position of its journal, loaded from a snapshot and the entries after it.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use pd_base::mutants::{self, Mutant};
+use pd_store::journal::{Entry, JournalName, JournalStore, ReadResult, Seq, Snapshot};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use uuid::Uuid;
+
+use super::cursor_check::check_cursor;
+use super::poison_tracker::panic_text;
+use super::{Body, Cursor, Error, Stage};
+
+/// Bytes read from a journal at a time.
+const READ_BYTES: usize = 4 << 20;
+
+/// A stage's state at one position of its journal. Cheap to clone.
+#[derive(Debug)]
+pub struct Replica<S: Stage> {
+    /// The slot that the next entry goes to.
+    pub next: Seq,
+    /// The id of the entry before `next`; nil at 0.
+    pub previous: Uuid,
+    /// How far each source has been consumed.
+    pub cursors: OrdMap<JournalName, Cursor>,
+    pub state: Arc<S::State>,
+}
+
+impl<S: Stage> Clone for Replica<S> {
+    fn clone(&self) -> Self {
+        Self {
+            next: self.next,
+            previous: self.previous,
+            cursors: self.cursors.clone(),
+            state: Arc::clone(&self.state),
+        }
+    }
+}
+
+impl<S: Stage> Default for Replica<S> {
+    fn default() -> Self {
+        Self {
+            next: Seq::FIRST,
+            previous: Uuid::nil(),
+            cursors: OrdMap::new(),
+            state: Arc::new(S::State::default()),
+        }
+    }
+}
+
+/// What others have appended.
+pub(super) enum NewEntries<S: Stage> {
+    /// Entries from `next` on; may be empty.
+    Entries(Vec<Entry>),
+    /// The next entries are truncated: this is a later snapshot.
+    Snapshot(Box<Replica<S>>),
+}
+
+/// The first line of a snapshot. The others are the stage's records; all lines are JSON.
+#[derive(Serialize, Deserialize)]
+struct Header {
+    next: Seq,
+    previous: Uuid,
+    cursors: Vec<(JournalName, Cursor)>,
+}
+
+impl<S: Stage> Replica<S> {
+    /// Loads the newest state that the journal holds.
+    pub async fn load(journal: &dyn JournalStore, log: &JournalName) -> Result<Self, Error> {
+        let mut replica = Self::load_snapshot(journal, log).await?;
+        while replica.follow(journal, log).await? {}
+        Ok(replica)
+    }
+
+    /// Applies some entries of other (or earlier) processes. Returns whether there were any.
+    ///
+    /// # Errors
+    /// When the store does not answer, or an entry cannot be read or applied; do not use this value again then.
+    pub async fn follow(&mut self, journal: &dyn JournalStore, log: &JournalName) -> Result<bool, Error> {
+        match self.read_new(journal, log).await? {
+            NewEntries::Entries(entries) => {
+                for entry in &entries {
+                    self.apply(log, entry)?;
+                }
+                Ok(!entries.is_empty())
+            }
+            NewEntries::Snapshot(replica) => {
+                *self = *replica;
+                Ok(true)
+            }
+        }
+    }
+
+    /// Reads what others have appended since.
+    pub(super) async fn read_new(
+        &self,
+        journal: &dyn JournalStore,
+        log: &JournalName,
+    ) -> Result<NewEntries<S>, Error> {
+        match journal.read(log, self.next, READ_BYTES).await? {
+            ReadResult::Run { entries, .. } => Ok(NewEntries::Entries(entries)),
+            ReadResult::Truncated { .. } if mutants::is(Mutant::TruncatedIsNothingNew) => {
+                Ok(NewEntries::Entries(Vec::new()))
+            }
+            // This process was suspended for so long that the next entries are truncated.
+            ReadResult::Truncated { .. } => self.reload(journal, log).await,
+        }
+    }
+
+    /// Starts again from a snapshot.
+    pub(super) async fn reload(
+        &self,
+        journal: &dyn JournalStore,
+        log: &JournalName,
+    ) -> Result<NewEntries<S>, Error> {
+        Ok(NewEntries::Snapshot(Box::new(Self::load_snapshot(journal, log).await?)))
+    }
+
+    /// Applies the entry at `next`, and returns what it holds.
+    ///
+    /// # Errors
+    /// When the entry cannot be read; nothing of it is applied then. When the rules fail on it; do not use this value
+    /// again then.
+    pub fn apply(&mut self, log: &JournalName, entry: &Entry) -> Result<Body<S::Fact>, Error> {
+        let body = Body::<S::Fact>::decode(log, self.next, entry)?;
+        let state = Arc::make_mut(&mut self.state);
+        let applied =
+            catch_unwind(AssertUnwindSafe(|| body.facts.iter().for_each(|fact| S::evolve(state, fact))));
+        if let Err(panic) = applied {
+            let reason = panic_text(&*panic).to_owned();
+            return Err(Error::RulesFailed { log: log.clone(), seq: self.next, reason });
+        }
+        self.advance(entry.id, &body.cursors, &body.dropped);
+        Ok(body)
+    }
+
+    /// Moves past an entry whose facts are in the state already.
+    pub(super) fn advance(&mut self, id: Uuid, cursors: &[(JournalName, Cursor)], dropped: &[JournalName]) {
+        self.cursors.extend(cursors.iter().cloned());
+        for log in dropped {
+            self.cursors.remove(log);
+        }
+        self.next = self.next.next();
+        self.previous = id;
+    }
+
+    pub fn lines(&self) -> impl Iterator<Item = Vec<u8>> + Send + '_ {
+        let cursors = self.cursors.iter().map(|(log, cursor)| (log.clone(), cursor.clone())).collect();
+        let header = line(&Header { next: self.next, previous: self.previous, cursors });
+        std::iter::once(header).chain(S::records(&self.state).map(|record| line(&record)))
+    }
+
+    async fn load_snapshot(journal: &dyn JournalStore, log: &JournalName) -> Result<Self, Error> {
+        let mut sealed = journal.snapshots(log).await?;
+        loop {
+            let error = match Self::load_one_of(journal, log, &sealed).await {
+                Err(error @ (Error::NoSnapshot { .. } | Error::CursorMismatch { .. })) => error,
+                loaded => return loaded,
+            };
+            // Meanwhile others may have replaced these snapshots, and truncated what was below.
+            let newer = journal.snapshots(log).await?;
+            if newer == sealed {
+                return Err(error);
+            }
+            sealed = newer;
+        }
+    }
+
+    async fn load_one_of(
+        journal: &dyn JournalStore,
+        log: &JournalName,
+        sealed: &[Snapshot],
+    ) -> Result<Self, Error> {
+        let mut reason = String::from("there is none");
+        for snapshot in sealed {
+            match Self::read_snapshot(journal, log, snapshot).await? {
+                Ok(replica) => {
+                    replica.check_position(journal, log).await?;
+                    return Ok(replica);
+                }
+                Err(damage) => {
+                    tracing::error!(%log, at = %snapshot.at, damage, "a snapshot cannot be used");
+                    reason = damage;
+                }
+            }
+        }
+        match journal.read(log, Seq::FIRST, 1).await? {
+            ReadResult::Run { .. } => Ok(Self::default()),
+            ReadResult::Truncated { .. } => Err(Error::NoSnapshot { log: log.clone(), reason }),
+        }
+    }
+
+    async fn read_snapshot(
+        journal: &dyn JournalStore,
+        log: &JournalName,
+        snapshot: &Snapshot,
+    ) -> Result<Result<Self, String>, Error> {
+        let mut digest = Sha256::new();
+        let mut rest = Vec::new();
+        let mut header: Option<Header> = None;
+        let mut records = Vec::new();
+        for part in 0..snapshot.parts {
+            let Some(bytes) = journal.snapshot_part(log, snapshot.at, part).await? else {
+                return Ok(Err(format!("part {part} is missing")));
+            };
+            digest.update(&bytes);
+            rest.extend_from_slice(&bytes);
+            let Some(end) = rest.iter().rposition(|byte| *byte == b'\n') else { continue };
+            for text in rest[..end].split(|byte| *byte == b'\n') {
+                let parsed = if header.is_none() {
+                    serde_json::from_slice(text).map(|first| header = Some(first))
+                } else {
+                    serde_json::from_slice(text).map(|record| records.push(record))
+                };
+                if let Err(error) = parsed {
+                    return Ok(Err(format!("a line of part {part} cannot be read: {error}")));
+                }
+            }
+            rest.drain(..=end);
+        }
+        let is_whole = <[u8; 32]>::from(digest.finalize()) == snapshot.digest;
+        if !is_whole && !mutants::is(Mutant::SnapshotWithoutDigest) {
+            return Ok(Err("its digest does not match".to_owned()));
+        }
+        let Some(header) = header.filter(|_| rest.is_empty()) else {
+            return Ok(Err("it is incomplete".to_owned()));
+        };
+        Ok(Ok(Self {
+            next: header.next,
+            previous: header.previous,
+            cursors: header.cursors.into_iter().collect(),
+            state: Arc::new(S::restore(&mut records.into_iter())),
+        }))
+    }
+
+    /// Fails if the journal does not continue from this state.
+    pub(super) async fn check_position(
+        &self,
+        journal: &dyn JournalStore,
+        log: &JournalName,
+    ) -> Result<(), Error> {
+        check_cursor(journal, log, &self.cursor()).await
+    }
+
+    pub(super) fn cursor(&self) -> Cursor {
+        Cursor { next: self.next, skip: 0, previous: self.previous }
+    }
+}
+
+pub fn snapshot_digest(lines: impl Iterator<Item = Vec<u8>>) -> [u8; 32] {
+    let mut digest = Sha256::new();
+    for line in lines {
+        digest.update(&line);
+    }
+    digest.finalize().into()
+}
+
+fn line<T: Serialize>(value: &T) -> Vec<u8> {
+    let mut line = serde_json::to_vec(value).expect("records have string keys and no failing serialisers");
+    line.push(b'\n');
+    line
+}

@@ -1,0 +1,69 @@
+//! Wakes a stage early. A wakeup carries no data: a stage that misses one finds the work at its next poll.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+
+use pd_store::journal::{JournalName, StoreRole};
+use tokio::sync::Notify;
+
+/// Which journals may have new entries.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[repr(u8)]
+pub enum WakeReason {
+    /// Events and commands.
+    Doors = 1,
+    /// The journal of the other stage.
+    OtherStage = 2,
+    /// The list of doors.
+    Index = 4,
+    /// The stage's own journal: a caller waits for what another process appended.
+    ThisStage = 8,
+}
+
+impl WakeReason {
+    pub fn for_journal(log: &JournalName) -> Self {
+        match log.role() {
+            Some(StoreRole::Incidents | StoreRole::Notify) => Self::OtherStage,
+            _ if log.is_door_index() => Self::Index,
+            Some(StoreRole::Doors) | None => Self::Doors,
+        }
+    }
+}
+
+/// Sent by whoever appends to a journal, awaited by the stage that consumes it.
+#[derive(Clone, Debug, Default)]
+pub struct Wakeup(Arc<Inner>);
+
+#[derive(Debug, Default)]
+struct Inner {
+    reasons: AtomicU8,
+    notify: Notify,
+}
+
+impl Wakeup {
+    pub fn wake(&self, signal: WakeReason) {
+        self.0.reasons.fetch_or(signal as u8, Ordering::Release);
+        self.0.notify.notify_one();
+    }
+
+    /// Returns once there was a wakeup since the last [`Wakeup::take`].
+    pub async fn woken(&self) {
+        while self.0.reasons.load(Ordering::Acquire) == 0 {
+            self.0.notify.notified().await;
+        }
+    }
+
+    /// The reasons since the last call.
+    pub fn take(&self) -> WakeReasons {
+        WakeReasons(self.0.reasons.swap(0, Ordering::AcqRel))
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct WakeReasons(u8);
+
+impl WakeReasons {
+    pub fn has(self, signal: WakeReason) -> bool {
+        self.0 & signal as u8 != 0
+    }
+}

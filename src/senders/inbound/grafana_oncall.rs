@@ -1,0 +1,52 @@
+//! Grafana OnCall's paths for webhooks and heartbeats, so that its senders change only the host.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Path, Request, State};
+use axum::response::{IntoResponse as _, Response};
+use axum::routing::post;
+use http::StatusCode;
+use pd_base::integration::key_of_grafana_oncall;
+use pd_domain::heartbeat::PingKind;
+use pd_pipeline::door::PingHead;
+use pd_pipeline::ingest::{Origin, RejectReason};
+
+use super::{Inbound, parse_key, webhook};
+
+/// The integration knows its type, so the one in the path is ignored.
+pub(super) fn routes() -> Router<Arc<Inbound>> {
+    Router::new()
+        .route("/integrations/v1/{type}/{key}", post(receive))
+        .route("/integrations/v1/{type}/{key}/heartbeat", post(ping).get(ping))
+}
+
+async fn receive(
+    State(inbound): State<Arc<Inbound>>,
+    Path((_, key)): Path<(String, String)>,
+    request: Request,
+) -> Response {
+    let origin = Origin { via: webhook::VIA, key: parse_key(&key_of_grafana_oncall(&key)) };
+    answer(&inbound, origin, webhook::accept(&inbound, origin, request).await.map(drop)).await
+}
+
+async fn ping(State(inbound): State<Arc<Inbound>>, Path((_, key)): Path<(String, String)>) -> Response {
+    let origin = Origin { via: "heartbeat", key: parse_key(&key_of_grafana_oncall(&key)) };
+    let stored = async {
+        let key = inbound
+            .intake()
+            .look_up(|state| origin.key.filter(|key| state.heartbeat_keys.contains_key(key)))
+            .await?;
+        let key =
+            key.ok_or_else(|| RejectReason::invalid(StatusCode::NOT_FOUND, "no heartbeat has this key"))?;
+        inbound.intake().store_ping(key, PingHead { kind: PingKind::Success, made_at: None }, &[]).await
+    };
+    answer(&inbound, origin, stored.await).await
+}
+
+async fn answer(inbound: &Inbound, origin: Origin, result: Result<(), RejectReason>) -> Response {
+    match result {
+        Ok(()) => "Ok.".into_response(),
+        Err(reason) => inbound.refuse(origin, reason).await,
+    }
+}

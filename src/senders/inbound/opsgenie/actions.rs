@@ -1,0 +1,186 @@
+//! Requests that create and change alerts.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::StatusCode;
+use pd_base::clock::within;
+use pd_base::time::Timestamp;
+use pd_domain::directions::{AlertUpdate, Directions, Responders};
+use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
+use pd_pipeline::ingest::RejectReason;
+use serde_json::{Map, Value, json};
+
+use super::names::DEFAULT_PRIORITY;
+use super::{Answer, Request, VIA, behind, not_found, wrong_field};
+use crate::inbound::event;
+use crate::json::{first_text, items};
+use crate::opsgenie::{self, detail_name, words};
+
+const NOTE_CHARS_MAX: usize = 25_000;
+/// How long an edit waits for others.
+const EDIT_TIMEOUT: Duration = Duration::from_secs(5);
+impl Request<'_> {
+    pub(super) async fn write(mut self) -> Answer {
+        let mut directions = Directions { alert: self.position()?, ..Directions::default() };
+        let mut action = EventAction::Acknowledge;
+        let (name, update) = match (self.method, self.path.action.as_str()) {
+            ("POST", "") if self.path.id.is_empty() => return self.create().await,
+            ("POST", "close") | ("DELETE", "") if !self.path.id.is_empty() => {
+                action = EventAction::Resolve;
+                (if self.method == "POST" { "Close" } else { "Delete" }, None)
+            }
+            ("POST", "acknowledge") => ("Acknowledge", None),
+            ("POST", "unacknowledge") => ("UnAcknowledge", Some(AlertUpdate::Unacknowledge)),
+            ("POST", "notes") => self.required("note").map(|_| ("AddNote", Some(AlertUpdate::Note)))?,
+            ("POST", "snooze") => {
+                let until = Timestamp::parse(&self.required("endTime")?);
+                let until = until
+                    .ok_or_else(|| wrong_field("`endTime` must be a time such as 2026-01-05T07:00:00Z"))?;
+                ("Snooze", Some(AlertUpdate::Snooze(until)))
+            }
+            ("POST", "assign") => {
+                ("AssignOwnership", Some(AlertUpdate::Reassign(self.known("owner", "user")?)))
+            }
+            ("POST", "escalate") => {
+                ("Escalate", Some(AlertUpdate::Reassign(self.known("escalation", "escalation")?)))
+            }
+            ("POST", "responders") => {
+                ("AddResponder", Some(AlertUpdate::RequestResponders(self.known("responder", "team")?)))
+            }
+            ("POST", "teams") => {
+                let team = first_text([&self.body["team"]["name"], &self.body["team"]["id"]]);
+                directions.notes.push(note(&format!("Team added: {team}")));
+                ("AddTeam", Some(AlertUpdate::Note))
+            }
+            ("POST", "actions") => {
+                directions.notes.push(note(&format!("Action: {}", self.path.name)));
+                ("CustomAction", Some(AlertUpdate::Note))
+            }
+            ("PUT" | "POST", "priority") => {
+                let priority = self
+                    .priority(&self.field("priority"))
+                    .ok_or_else(|| wrong_field("`priority` must be P1 to P5"))?;
+                ("UpdatePriority", Some(AlertUpdate::Priority(priority)))
+            }
+            ("PUT" | "POST", "message") => (
+                "UpdateMessage",
+                Some(AlertUpdate::Title(ellipsis(&self.required("message")?, SUMMARY_CHARS_MAX))),
+            ),
+            ("PUT" | "POST", "description") | ("POST" | "DELETE", "tags" | "details") => {
+                return self.edit(directions).await;
+            }
+            (method, action) => {
+                return Err(not_found(format!("alerts have no action {method} `{action}` here")));
+            }
+        };
+        self.store(name, self.bare_event(action), Directions { update, ..directions }).await
+    }
+
+    fn bare_event(&self, action: EventAction) -> Vec<u8> {
+        json!({"event_action": action, "dedup_key": self.path.id}).to_string().into_bytes()
+    }
+
+    /// The responder in this field, who must exist.
+    fn known(&self, field: &str, kind: &str) -> Result<Responders, RejectReason> {
+        let (found, _) = self.responders(items(&self.body[field]), kind);
+        Some(found)
+            .filter(|it| *it != Responders::default())
+            .ok_or_else(|| wrong_field(format!("`{field}` names nobody who is known here")))
+    }
+
+    async fn create(&mut self) -> Answer {
+        let (responders, unknown) =
+            self.responders(items(self.body.get("responders").unwrap_or(&self.body["teams"])), "team");
+        let mut notes = Vec::new();
+        if !unknown.is_empty() {
+            notes.push(note(&format!(
+                "Not paged, because unknown here or with nobody on call: {}",
+                unknown.join(", ")
+            )));
+        }
+        let given = self.field("priority");
+        let priority = self.priority(&given).or_else(|| {
+            notes.extend(
+                (!given.is_empty())
+                    .then(|| note(&format!("The priority `{given}` was taken as {DEFAULT_PRIORITY}"))),
+            );
+            self.priority(DEFAULT_PRIORITY)
+        });
+        let directions = Directions { priority, responders, notes, ..Directions::default() };
+        let body = opsgenie::alert(&self.body).encode();
+        self.store("Create", body, directions).await
+    }
+
+    /// Changes tags, details or the description.
+    async fn edit(&mut self, directions: Directions) -> Answer {
+        let inbound = self.inbound;
+        let _running = inbound.opsgenie_limits.reads.try_acquire().map_err(|_| behind())?;
+        let _turn = within(&*inbound.deps.clock, EDIT_TIMEOUT, inbound.opsgenie_limits.edits.lock())
+            .await
+            .ok_or_else(behind)?;
+        let state = self.decided_state().await?;
+        let at = self.named_alert(&state)?;
+        let mut event = match at.and_then(|at| state.alert(at)) {
+            Some((_, alert)) => self.first_event(alert).await?,
+            None => Value::Null,
+        };
+        let old = event["payload"]["custom_details"].as_object().cloned().unwrap_or_default();
+        let mut new = old.clone();
+        let name = self.edit_details(&mut new);
+        if new == old || !event["payload"].is_object() {
+            let directions = Directions { update: Some(AlertUpdate::Note), ..directions };
+            return self.store(name, self.bare_event(EventAction::Acknowledge), directions).await;
+        }
+        event["payload"]["custom_details"] = new.into();
+        event["routing_key"] = Value::Null;
+        let directions = Directions { alert: at, update: Some(AlertUpdate::Details), ..directions };
+        self.store(name, event.to_string().into_bytes(), directions).await
+    }
+
+    /// Returns the name of the action.
+    fn edit_details(&self, details: &mut Map<String, Value>) -> &'static str {
+        let removes = self.method == "DELETE";
+        match self.path.action.as_str() {
+            "tags" => {
+                let given = words(if removes { &self.query["tags"] } else { &self.body["tags"] });
+                let mut tags = words(details.get("tags").unwrap_or(&Value::Null));
+                tags.retain(|tag| !given.contains(tag));
+                tags.extend(given.into_iter().filter(|_| !removes));
+                details.insert("tags".to_owned(), tags.into());
+                if removes { "RemoveTags" } else { "AddTags" }
+            }
+            "details" if removes => {
+                for name in words(&self.query["keys"]) {
+                    details.remove(&detail_name(&name));
+                }
+                "RemoveDetails"
+            }
+            "details" => {
+                details.extend(opsgenie::details(&self.body));
+                "AddDetails"
+            }
+            _ => {
+                details.insert("description".to_owned(), self.field("description").into());
+                "UpdateDescription"
+            }
+        }
+    }
+
+    async fn store(&mut self, action: &str, body: Vec<u8>, mut directions: Directions) -> Answer {
+        let (user, said) = (self.field("user"), self.field("note"));
+        // Parsed, it takes many times the memory that the door accounts for.
+        self.body = Value::Null;
+        if !said.is_empty() {
+            directions.notes.push(note(&if user.is_empty() { said } else { format!("{user}: {said}") }));
+        }
+        directions.request = Some((self.id, action.into()));
+        let event = event(self.integration.routing_key, None, body, Some(directions));
+        self.inbound.intake().accept_all(VIA, vec![event]).await?;
+        Ok((StatusCode::ACCEPTED, json!({"result": "Request will be processed"})))
+    }
+}
+
+fn note(text: &str) -> Arc<str> {
+    ellipsis(text, NOTE_CHARS_MAX)
+}

@@ -1,0 +1,64 @@
+//! Writes messages for people who want to see them before one wakes them.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use pd_api::deps as api;
+use pd_channels::preview::{Preview, Previews};
+use pd_domain::channel::Channel;
+use pd_domain::id::UserId;
+use pd_domain::incident::Incident;
+use pd_domain::incidents::state::State;
+use pd_pipeline::door::RawEvents;
+use pd_pipeline::notify::compose::Links;
+use pd_pipeline::notify::events::EventLoader;
+use pd_pipeline::notify::preview::Previewer;
+use pd_pipeline::stage::ProcessEnv;
+use pd_wire::rest::message_preview::MessagePreview;
+use url::Url;
+
+use crate::config::Config;
+use crate::startup::data_dir::DataDir;
+use crate::stores::Stores;
+
+struct MessagePreviews {
+    previewer: Previewer,
+    channels: Previews,
+}
+
+pub(crate) fn create(
+    config: &Config,
+    data_dir: &DataDir,
+    stores: &Stores,
+    world: &ProcessEnv,
+    url: &Url,
+) -> Arc<dyn api::MessagePreviews> {
+    let channels = Previews::new(&config.deliver).unwrap_or_else(|error| {
+        // They were read a moment ago, for the messages themselves.
+        tracing::warn!(error, "previews of messages use no templates");
+        Previews::default()
+    });
+    let events = RawEvents::new(Arc::clone(&stores.doors), Arc::clone(&stores.archive));
+    let previewer = Previewer {
+        keyring: Arc::clone(&data_dir.keyring),
+        links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
+        events: EventLoader::of(Arc::new(events)),
+        clock: Arc::clone(&world.clock),
+    };
+    Arc::new(MessagePreviews { previewer, channels })
+}
+
+#[async_trait]
+impl api::MessagePreviews for MessagePreviews {
+    async fn preview(
+        &self,
+        state: &State,
+        user: UserId,
+        incident: &Arc<Incident>,
+        channel: Channel,
+    ) -> Option<MessagePreview> {
+        let message = self.previewer.message(state, user, incident, channel).await?;
+        let Preview { subject, text, body } = self.channels.preview(channel, &message);
+        Some(MessagePreview { channel: channel.name().to_owned(), subject, text, body })
+    }
+}

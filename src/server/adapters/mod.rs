@@ -1,0 +1,93 @@
+//! Implements the API's traits with the doors, the stages and the stores of this process.
+
+pub(crate) mod channel_providers;
+pub(crate) mod latest_state;
+pub(crate) mod mail_relays;
+pub(crate) mod message_previews;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_api::deps as api;
+use pd_domain::command::{Actor, CommandResult, Operation};
+use pd_domain::event::EventAddress;
+use pd_domain::incident::StoredEvent;
+use pd_pipeline::door::RawEvents;
+use pd_pipeline::drill::run::Drills;
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::ingest::{CommandIntake, IngestError, SubmitError};
+use pd_pipeline::{drill, stage};
+use pd_store::journal;
+use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
+use tokio::sync::watch;
+
+pub(super) struct RawEventSource(pub(super) RawEvents);
+
+#[async_trait]
+impl api::EventSource for RawEventSource {
+    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, journal::Error> {
+        self.0.event(address).await
+    }
+}
+
+pub(super) struct IncidentStateReader(pub(super) watch::Receiver<Arc<stage::Replica<Incidents>>>);
+
+impl api::StateReader for IncidentStateReader {
+    fn current(&self) -> api::StateAt {
+        let replica = self.0.borrow();
+        api::StateAt { next_slot: replica.next.0, state: Arc::clone(&replica.state) }
+    }
+}
+
+pub(super) struct DrillService(pub(super) Drills);
+
+fn drill_error(refused: drill::run::DrillError) -> api::DrillRequestError {
+    match refused {
+        drill::run::DrillError::Invalid(reason) => api::DrillRequestError::Invalid(reason),
+        drill::run::DrillError::NotNow(reason) => api::DrillRequestError::Conflict(reason),
+        drill::run::DrillError::Unknown(id) => api::DrillRequestError::NotFound(id),
+    }
+}
+
+#[async_trait]
+impl api::Drills for DrillService {
+    fn all(&self) -> Vec<Drill> {
+        self.0.all().to_vec()
+    }
+
+    async fn kinds(&self) -> Result<Vec<DrillKind>, api::DrillRequestError> {
+        self.0.kinds().await.map_err(drill_error)
+    }
+
+    async fn start(&self, new: NewDrill) -> Result<Drill, api::DrillRequestError> {
+        self.0.start(new).await.map_err(drill_error)
+    }
+
+    async fn stop(&self, id: String) -> Result<Drill, api::DrillRequestError> {
+        self.0.stop(id).await.map_err(drill_error)
+    }
+}
+
+pub(super) struct CommandSubmitter(pub(super) CommandIntake);
+
+#[async_trait]
+impl api::Commands for CommandSubmitter {
+    async fn submit(
+        &self,
+        actor: Actor,
+        idempotency_key: Option<Arc<str>>,
+        ask: Operation,
+    ) -> Result<CommandResult, api::SubmitError> {
+        let retry_after = || Duration::from_secs(self.0.retry_after());
+        self.0.submit(actor, idempotency_key, ask).await.map_err(|error| match error {
+            SubmitError::Pending { id } => api::SubmitError::Pending { id },
+            SubmitError::Refused(IngestError::Overloaded) => {
+                api::SubmitError::Overloaded { retry_after: retry_after() }
+            }
+            SubmitError::Refused(refused) => {
+                api::SubmitError::Unavailable { reason: refused.to_string(), retry_after: retry_after() }
+            }
+        })
+    }
+}

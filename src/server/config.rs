@@ -1,0 +1,290 @@
+//! The server's configuration file, checked as a whole.
+//!
+//! An unknown key or a bad value is an error that says where it is and what would be right; nothing is guessed.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use pd_base::config::{Error, Reader, Section, Stores, http_url, mailbox, path, size, stores, url, within};
+use pd_base::encoding;
+use url::Url;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DEFAULT_PORT: u16 = 7433;
+pub const DEFAULT_CONNECTIONS: u64 = 20_000;
+
+/// [`Config::default`] is that of an empty file.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Config {
+    /// 127.0.0.1:7433 by default.
+    pub listen: SocketAddr,
+    /// What links begin with; without it, the address that a client used.
+    pub public_url: Option<Url>,
+    /// Replaces the beginning of `html_url`, for clients that insist on a certain form.
+    pub html_origin: Option<Url>,
+    /// The name of this process; without it, the machine's name.
+    pub node: Option<String>,
+    pub tls: Option<Tls>,
+    pub smtp: Smtp,
+    /// Gets the requests for Amazon's SNS, where this machine cannot reach Amazon itself.
+    pub sns_url: Option<Url>,
+    pub store: Stores,
+    pub deliver: pd_channels::Settings,
+    pub retention: Retention,
+    pub limits: Limits,
+    pub watch: Watch,
+    /// Whether users who are on call together see each other's contact data.
+    pub on_call_contacts: bool,
+}
+
+/// Mail that comes in.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Smtp {
+    /// `None`: mail comes only from `pd ingest mail`.
+    pub listen: Option<SocketAddr>,
+    /// For STARTTLS.
+    pub tls: Option<Tls>,
+    pub mail_bytes: u64,
+    pub connections: u64,
+    /// For each integration.
+    pub mails_per_minute: u64,
+}
+
+/// Certificate and key, both PEM, read again on SIGHUP.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Tls {
+    /// The chain, leaf first.
+    pub cert: PathBuf,
+    pub key: PathBuf,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Retention {
+    /// For closed incidents, before they move from the state to the archive.
+    pub incidents: Duration,
+    /// For incidents in the archive.
+    pub archive: Duration,
+    /// For journal entries that every reader has processed.
+    pub journal: Duration,
+}
+
+/// Limits of the load; beyond them, clients are told to try again later.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Limits {
+    pub connections: u64,
+    /// How long a client may be silent while the server waits for it: before a request, in its head, and in its body.
+    pub client_timeout: Duration,
+    /// REST requests processed at once.
+    pub requests: u64,
+    /// For each token; `None`: no limit.
+    pub requests_per_minute: Option<u32>,
+    /// Connections to `GET /stream`.
+    pub streams: u64,
+    /// Bytes of events and commands that wait for the next append.
+    pub waiting_bytes: u64,
+    /// Free bytes on the disk below which nothing new is accepted.
+    pub free_disk_bytes: u64,
+}
+
+/// Self-monitoring, and who is notified.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Watch {
+    /// The age at which work counts as overdue.
+    pub late: Duration,
+    /// Failures of a provider within five minutes that are reported, if they are more than its successes.
+    pub provider_failures: u64,
+    /// Maximum deviation of the clock.
+    pub clock: Duration,
+    /// Reported when no more than this many of a store's nodes may still fail.
+    pub margin: u32,
+    /// How long after its cause has ended an incident of self-monitoring is resolved.
+    pub resolve_after: Duration,
+    /// Requested regularly while all is well.
+    pub heartbeat: Option<Url>,
+    pub heartbeat_every: Duration,
+    /// How long nothing can be stored before the contacts are notified directly.
+    pub blind_after: Duration,
+    pub contact_email: Option<String>,
+    pub contact_webhook: Option<Url>,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self::parse("", "").expect("an empty configuration is valid")
+    }
+}
+
+impl Config {
+    /// Reads and checks a file.
+    ///
+    /// # Errors
+    /// It cannot be read, or all errors in it.
+    pub fn load(path: &Path) -> Result<Self, Error> {
+        let text = encoding::read_file(path)
+            .map_err(|reason| Error::Unreadable { path: path.to_path_buf(), reason })?;
+        Self::parse(&path.display().to_string(), &text)
+    }
+
+    /// `file` is the name in messages.
+    ///
+    /// # Errors
+    /// All errors in it.
+    pub fn parse(file: &str, text: &str) -> Result<Self, Error> {
+        Reader::new(file, text).read(top)
+    }
+}
+
+fn top(top: &mut Section<'_, '_>) -> Config {
+    let listen = top.text("listen", listen);
+    let (public_url, html_origin) = (top.text("public_url", link), top.text("html_origin", link));
+    let node = top.text("node", node);
+    let tls = tls(&mut top.section("tls"));
+    let smtp = smtp(&mut top.section("smtp"), tls.as_ref());
+    let mut cloudwatch = top.section("cloudwatch");
+    let sns_url = cloudwatch.text("sns_url", http_url);
+    cloudwatch.finish();
+    let store = stores(&mut top.section("store"));
+    let deliver = pd_channels::Settings::read(&mut top.section("deliver"), public_url.as_ref());
+    let retention = retention(&mut top.section("retention"));
+    let limits = limits(&mut top.section("limits"));
+    let watch = watch(&mut top.section("watch"), deliver.email.is_some());
+    let listen = listen.unwrap_or(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), DEFAULT_PORT));
+    let mut privacy = top.section("privacy");
+    let on_call_contacts = privacy.boolean("on_call_contacts").unwrap_or(false);
+    privacy.finish();
+    Config {
+        listen,
+        public_url,
+        html_origin,
+        node,
+        tls,
+        smtp,
+        sns_url,
+        store,
+        deliver,
+        retention,
+        limits,
+        watch,
+        on_call_contacts,
+    }
+}
+
+fn tls(section: &mut Section<'_, '_>) -> Option<Tls> {
+    let (cert, key) = (section.text("cert", path), section.text("key", path));
+    section.finish();
+    if section.is_present() && !(section.has("cert") && section.has("key")) {
+        section.report_key(
+            "cert",
+            "[tls] is not complete",
+            "expected both `cert` and `key`, the paths of PEM files",
+        );
+    }
+    Some(Tls { cert: cert?, key: key? })
+}
+
+fn smtp(section: &mut Section<'_, '_>, of_http: Option<&Tls>) -> Smtp {
+    let own = section.text("cert", path).zip(section.text("key", path));
+    let smtp = Smtp {
+        listen: section.text("listen", listen),
+        tls: own.map(|(cert, key)| Tls { cert, key }).or_else(|| of_http.cloned()),
+        mail_bytes: section.text("size", at_least_a_megabyte).unwrap_or(64 << 20),
+        connections: section.integer("connections", 1..=10_000).unwrap_or(100),
+        mails_per_minute: section.integer("mails_per_minute", 1..=10_000_000).unwrap_or(600),
+    };
+    section.finish();
+    section.require_both("cert", "key");
+    smtp
+}
+
+fn retention(section: &mut Section<'_, '_>) -> Retention {
+    let retention = Retention {
+        incidents: section.text("incidents", retention_time).unwrap_or(DAY),
+        archive: section.text("archive", retention_time).unwrap_or(400 * DAY),
+        journal: section.text("journal", retention_time).unwrap_or(DAY),
+    };
+    section.finish();
+    if retention.archive < retention.incidents {
+        let hint = "an archived incident would be expired at once: make `archive` the longer one";
+        section.report_key("archive", "`archive` is shorter than `incidents`", hint);
+    }
+    retention
+}
+
+fn limits(section: &mut Section<'_, '_>) -> Limits {
+    let limits = Limits {
+        connections: section.integer("connections", 1..=1_000_000).unwrap_or(DEFAULT_CONNECTIONS),
+        client_timeout: section.text("client_timeout", client_timeout).unwrap_or(Duration::from_secs(20)),
+        requests: section.integer("requests", 1..=100_000).unwrap_or(1_024),
+        requests_per_minute: section
+            .integer("requests_per_minute", 1..=1_000_000)
+            .map(|requests| u32::try_from(requests).unwrap_or(u32::MAX)),
+        streams: section.integer("streams", 1..=10_000).unwrap_or(200),
+        waiting_bytes: section.text("waiting", at_least_a_megabyte).unwrap_or(64 << 20),
+        free_disk_bytes: section.text("free_disk", size).unwrap_or(256 << 20),
+    };
+    section.finish();
+    limits
+}
+
+fn watch(section: &mut Section<'_, '_>, email: bool) -> Watch {
+    let watch = Watch {
+        late: section.text("late", bound).unwrap_or(Duration::from_secs(60)),
+        provider_failures: section.integer("provider_failures", 1..=1_000_000).unwrap_or(5),
+        clock: section.text("clock", bound).unwrap_or(Duration::from_secs(2)),
+        margin: section.integer("margin", 0..=100).and_then(|margin| u32::try_from(margin).ok()).unwrap_or(0),
+        resolve_after: section.text("resolve_after", bound).unwrap_or(Duration::from_secs(90)),
+        heartbeat: section.text("heartbeat", http_url),
+        heartbeat_every: section.text("heartbeat_every", bound).unwrap_or(Duration::from_secs(60)),
+        blind_after: section.text("blind_after", bound).unwrap_or(Duration::from_secs(120)),
+        contact_email: section.text("contact_email", mailbox).map(|mailbox| mailbox.to_string()),
+        contact_webhook: section.text("contact_webhook", http_url),
+    };
+    section.finish();
+    if section.has("contact_email") && !email {
+        let hint = "expected [deliver.email] with `relays` and `from`";
+        section.report_key("contact_email", "`contact_email` needs a relay for e-mail", hint);
+    }
+    watch
+}
+
+fn listen(text: &str) -> Result<SocketAddr, String> {
+    text.parse().map_err(|_| {
+        "expected an address with a port, such as \"127.0.0.1:7433\" or \"[::]:7433\"".to_owned()
+    })
+}
+
+fn link(text: &str) -> Result<Url, String> {
+    const EXPECTED: &str = "expected what links begin with, such as \"https://pd.example.com\"";
+    let url = url(text, EXPECTED)?;
+    let plain = url.query().is_none() && url.fragment().is_none() && url.username().is_empty();
+    if plain { Ok(url) } else { Err(EXPECTED.to_owned()) }
+}
+
+fn node(text: &str) -> Result<String, String> {
+    let valid = (1..=63).contains(&text.len())
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'));
+    let expected = "expected 1 to 63 letters, digits, dots, hyphens or underscores, such as \"pd-1\"";
+    if valid { Ok(text.to_owned()) } else { Err(expected.to_owned()) }
+}
+
+fn client_timeout(text: &str) -> Result<Duration, String> {
+    within(text, Duration::from_secs(1), Duration::from_secs(600), "1s to 10m")
+}
+
+fn retention_time(text: &str) -> Result<Duration, String> {
+    within(text, Duration::from_secs(1), 36_500 * DAY, "1s to 36500d")
+}
+
+fn bound(text: &str) -> Result<Duration, String> {
+    within(text, Duration::from_secs(1), DAY, "1s to 1d")
+}
+
+fn at_least_a_megabyte(text: &str) -> Result<u64, String> {
+    let bytes = size(text)?;
+    if bytes >= 1 << 20 {
+        Ok(bytes)
+    } else {
+        Err("expected at least 1MiB: one entry can be as large".to_owned())
+    }
+}

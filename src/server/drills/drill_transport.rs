@@ -1,0 +1,47 @@
+//! A transport in front of each channel's provider, for drills. Messages of canaries end here, and so do all while the
+//! provider is treated as down.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_domain::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
+use tokio::sync::watch;
+
+struct DrillTransport {
+    channel: Channel,
+    provider: Arc<dyn Transport>,
+    down: watch::Receiver<Option<Channel>>,
+}
+
+/// Puts one in front of each provider; `down` is the channel whose provider is treated as down.
+pub(crate) fn wrap(
+    providers: BTreeMap<Channel, Arc<dyn Transport>>,
+    down: &watch::Sender<Option<Channel>>,
+) -> BTreeMap<Channel, Arc<dyn Transport>> {
+    let wrap = |(channel, provider)| {
+        let transport = DrillTransport { channel, provider, down: down.subscribe() };
+        (channel, Arc::new(transport) as Arc<dyn Transport>)
+    };
+    providers.into_iter().map(wrap).collect()
+}
+
+#[async_trait]
+impl Transport for DrillTransport {
+    fn timeout(&self) -> Duration {
+        self.provider.timeout()
+    }
+
+    async fn send(&self, message: &Message) -> Outcome {
+        if *self.down.borrow() == Some(self.channel) {
+            // Nothing has left the process, so it was certainly not delivered.
+            return Outcome::Retry { after: None, reason: "a drill treats the provider as down".into() };
+        }
+        if self.channel.spec().canary == Some(message.address.as_str()) {
+            return Outcome::Sent { receipt: "a canary, seen by the drill".into() };
+        }
+        self.provider.send(message).await
+    }
+}

@@ -1,0 +1,134 @@
+//! Injects the faults of drills into this process.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::Offset;
+use pd_domain::channel::Channel;
+use pd_pipeline::drill::Guard;
+use pd_pipeline::drill::plan::InjectedFault;
+use pd_store::cassandra::Store;
+use tokio::sync::watch;
+
+use crate::stores::append_timings::InjectedLatency;
+use crate::stores::clusters::Cluster;
+
+/// Switches that the components of the process read; in the initial state there is no fault.
+#[derive(Clone, Debug)]
+pub(crate) struct FaultInjector {
+    pub(crate) clock: Offset,
+    pub(crate) latency: InjectedLatency,
+    /// Whether the stages are paused.
+    pub(crate) stages_paused: watch::Sender<bool>,
+    /// The channel whose provider is treated as down.
+    pub(crate) failed_provider: watch::Sender<Option<Channel>>,
+    /// Whether every event is stored twice.
+    pub(crate) duplicate_events: watch::Sender<bool>,
+    /// The fault that is active.
+    pub(crate) active: watch::Sender<Option<InjectedFault>>,
+}
+
+impl FaultInjector {
+    pub(crate) fn new(clock: Offset) -> Self {
+        Self {
+            clock,
+            latency: InjectedLatency::default(),
+            stages_paused: watch::Sender::new(false),
+            failed_provider: watch::Sender::new(None),
+            duplicate_events: watch::Sender::new(false),
+            active: watch::Sender::new(None),
+        }
+    }
+
+    /// Injects a fault until the guard is dropped.
+    pub(crate) fn inject(&self, effect: &InjectedFault, clusters: &[Cluster]) -> Guard {
+        let stores: Vec<_> =
+            clusters.iter().filter_map(|cluster| cluster.store.borrow().store().ok()).collect();
+        let fault =
+            ActiveFault { effect: effect.clone(), faults: self.clone(), offset: self.clock.get(), stores };
+        fault.apply(true);
+        Box::new(fault)
+    }
+}
+
+struct ActiveFault {
+    effect: InjectedFault,
+    faults: FaultInjector,
+    /// The clock's offset before the fault, in milliseconds.
+    offset: i64,
+    stores: Vec<Arc<Store>>,
+}
+
+impl ActiveFault {
+    fn apply(&self, on: bool) {
+        let faults = &self.faults;
+        match &self.effect {
+            InjectedFault::Datacenter(name) => {
+                for store in &self.stores {
+                    store.isolate_datacenter(on.then_some(name));
+                }
+            }
+            InjectedFault::SlowStore(by) => faults.latency.set(if on { *by } else { Duration::ZERO }),
+            InjectedFault::Node => _ = faults.stages_paused.send_replace(on),
+            InjectedFault::Provider(channel) => {
+                _ = faults.failed_provider.send_replace(on.then_some(*channel))
+            }
+            InjectedFault::DuplicateInput => _ = faults.duplicate_events.send_replace(on),
+            InjectedFault::Clock(by) => {
+                faults.clock.set(if on { self.offset.saturating_add(*by) } else { self.offset });
+                for store in self.stores.iter().map(Arc::clone) {
+                    // Otherwise the known difference of the clocks would be half a minute old.
+                    tokio::spawn(async move { store.refresh_report().await });
+                }
+            }
+        }
+        faults.active.send_replace(on.then(|| self.effect.clone()));
+    }
+}
+
+impl Drop for ActiveFault {
+    fn drop(&mut self) {
+        self.apply(false);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn all_is_as_it_was_when_the_guard_is_dropped() {
+        let offset = Offset::default();
+        offset.set(700);
+        let faults = FaultInjector::new(offset.clone());
+        let seen = || {
+            let down = *faults.failed_provider.borrow();
+            (
+                *faults.stages_paused.borrow(),
+                down,
+                *faults.duplicate_events.borrow(),
+                offset.get(),
+                faults.latency.get(),
+            )
+        };
+        let none = (false, None, false, 700, Duration::ZERO);
+        let by = Duration::from_millis(300);
+        for (effect, made) in [
+            (InjectedFault::Node, (true, None, false, 700, Duration::ZERO)),
+            (
+                InjectedFault::Provider(Channel::Email),
+                (false, Some(Channel::Email), false, 700, Duration::ZERO),
+            ),
+            (InjectedFault::DuplicateInput, (false, None, true, 700, Duration::ZERO)),
+            (InjectedFault::Clock(-2000), (false, None, false, -1300, Duration::ZERO)),
+            (InjectedFault::SlowStore(by), (false, None, false, 700, by)),
+        ] {
+            let guard = faults.inject(&effect, &[]);
+            assert_eq!(seen(), made);
+            assert_eq!(faults.active.borrow().as_ref(), Some(&effect));
+            drop(guard);
+            assert_eq!(seen(), none);
+            assert!(faults.active.borrow().is_none());
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Why the server does not run, and what to do about it.
+
+use std::io;
+use std::net::SocketAddr;
+
+use pd_pipeline::stage;
+use pd_store::journal;
+
+use super::stores;
+use crate::listen::tls;
+use crate::startup::{bootstrap, data_dir};
+
+/// Why the server does not run, or stopped.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("cannot start: {0}")]
+    Runtime(io::Error),
+    #[error(transparent)]
+    DataDir(#[from] data_dir::Error),
+    #[error(transparent)]
+    Stores(#[from] stores::Error),
+    #[error(transparent)]
+    Stage(#[from] stage::Error),
+    #[error(transparent)]
+    Store(#[from] journal::Error),
+    #[error("cannot listen on {address}: {reason}")]
+    Listen { address: SocketAddr, reason: io::Error },
+    #[error(transparent)]
+    Tls(#[from] tls::Error),
+    #[error(transparent)]
+    Channel(#[from] pd_channels::Error),
+    #[error("cannot create the HTTP client for self-monitoring: {0}")]
+    SelfMonitor(String),
+    #[error("cannot record that a backup was restored: nothing is sent until that works")]
+    Restored,
+    #[error(transparent)]
+    Bootstrap(#[from] bootstrap::Error),
+    #[error("cannot take mail on {address}: {reason}")]
+    ListenForMail { address: SocketAddr, reason: io::Error },
+    #[error("cannot take calls: {0}")]
+    Calls(String),
+}
+
+impl Error {
+    /// What to do about it.
+    pub fn hint(&self) -> Option<String> {
+        match self {
+            Self::ListenForMail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
+            Self::Calls(_) => None,
+            Self::Listen { reason, .. } if reason.kind() == io::ErrorKind::AddrInUse => Some(
+                "another process listens there; choose another address with --listen, such as 127.0.0.1:0"
+                    .into(),
+            ),
+            Self::DataDir(data_dir::Error::InUse { .. }) => {
+                Some("only one process can use a data directory; choose another with --data".into())
+            }
+            Self::Stage(stage::Error::CursorMismatch { .. } | stage::Error::NoSnapshot { .. }) => Some(
+                "`pd recover` shows what does not match, and resumes from the data that are there".into(),
+            ),
+            Self::Runtime(_)
+            | Self::DataDir(_)
+            | Self::Stores(_)
+            | Self::Stage(_)
+            | Self::Store(_)
+            | Self::Listen { .. }
+            | Self::Tls(_)
+            | Self::Channel(_)
+            | Self::SelfMonitor(_)
+            | Self::Restored
+            | Self::Bootstrap(_) => None,
+        }
+    }
+}

@@ -1,0 +1,328 @@
+//! Request and response bodies: request bodies must arrive at a minimum speed, and the connection table knows of every
+//! response until the client has received it.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use axum::response::Response;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use http::header::CONTENT_LENGTH;
+use hyper::body::{Body as HttpBody, Frame, Incoming, SizeHint};
+use pd_base::clock::SharedClock;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use super::connections::{ConnectionTable, Id, SharedTable};
+
+/// Minimum speed of a request body after its initial timeout: that of a poor mobile connection.
+const BYTES_PER_SECOND_MIN: u64 = 8 << 10;
+
+/// If less than this is missing of a refused request, its client has sent it already.
+const REST_BYTES_MIN: u64 = 64 << 10;
+/// Maximum time for reading the rest of a refused request.
+const REST_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// A connection's entry in the table.
+#[derive(Clone)]
+pub(crate) struct ConnectionHandle {
+    pub(crate) table: SharedTable,
+    pub(crate) id: Id,
+    pub(crate) clock: SharedClock,
+    /// Maximum silence of the client within a body.
+    pub(crate) silence_max: Duration,
+    /// Whether requests share the connection (HTTP/2): what arrives then need not begin a request.
+    pub(crate) is_http2: Arc<AtomicBool>,
+}
+
+impl ConnectionHandle {
+    pub(crate) fn with(&self, change: impl FnOnce(&mut ConnectionTable, Id, Duration)) {
+        let now = self.clock.monotonic();
+        change(&mut lock(&self.table), self.id, now);
+    }
+}
+
+/// Ignores poisoning: every change is a single call, so the table is consistent after a panic.
+pub(crate) fn lock(table: &SharedTable) -> MutexGuard<'_, ConnectionTable> {
+    table.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Counts a request as running until this is dropped.
+pub(crate) struct RunningRequest(ConnectionHandle);
+
+impl RunningRequest {
+    pub(crate) fn begin(entry: ConnectionHandle) -> Self {
+        entry.with(ConnectionTable::request_begins);
+        Self(entry)
+    }
+}
+
+impl Drop for RunningRequest {
+    fn drop(&mut self) {
+        self.0.with(ConnectionTable::request_ends);
+    }
+}
+
+/// Whether the client must receive data before more can be sent.
+struct Backpressure {
+    entry: ConnectionHandle,
+    waits: bool,
+}
+
+impl Backpressure {
+    fn set(&mut self, waits: bool) {
+        if self.waits != waits {
+            self.waits = waits;
+            self.entry.with(|table, id, now| table.set_backpressure(id, waits, now));
+        }
+    }
+}
+
+impl Drop for Backpressure {
+    fn drop(&mut self) {
+        self.set(false);
+    }
+}
+
+/// A response body. Some clients look for a response only when they have sent the whole request: the response to one
+/// that is refused early does not end before the request does.
+pub(crate) struct ResponseBody {
+    body: Body,
+    /// The unread rest of the request, which is read only for that reason.
+    unread_request: Option<TimedBody>,
+    /// Monotonic time until which it is read.
+    until: Duration,
+    untaken: Backpressure,
+    _request: RunningRequest,
+}
+
+impl ResponseBody {
+    pub(crate) fn to(
+        request: RunningRequest,
+        response: Response,
+        unread: &UnreadBody,
+    ) -> http::Response<Self> {
+        let (mut head, body) = response.into_parts();
+        let rest = unread.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if rest.is_some() {
+            // With a length, the client would see the end too early.
+            head.headers.remove(CONTENT_LENGTH);
+        }
+        let until = request.0.clock.monotonic() + REST_TIME_MAX;
+        let untaken = Backpressure { entry: request.0.clone(), waits: false };
+        http::Response::from_parts(
+            head,
+            Self { body, unread_request: rest, until, untaken, _request: request },
+        )
+    }
+
+    /// Reads the rest of the request.
+    fn poll_rest(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        while let Some(rest) = &mut self.unread_request {
+            match ready!(rest.poll_frame(cx)) {
+                Some(Ok(_)) if rest.clock.monotonic() < self.until => {}
+                Some(_) | None => self.unread_request = None,
+            }
+        }
+        Poll::Ready(())
+    }
+}
+
+impl HttpBody for ResponseBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        // Being polled for more means that there is room for it.
+        self.untaken.set(false);
+        let frame =
+            if self.body.is_end_stream() { None } else { ready!(Pin::new(&mut self.body).poll_frame(cx)) };
+        if frame.is_none() {
+            ready!(self.poll_rest(cx));
+        }
+        let ends = self.is_end_stream();
+        self.untaken.set(frame.is_some() && !ends);
+        Poll::Ready(frame)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.unread_request.is_none() && self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        if self.unread_request.is_some() { SizeHint::default() } else { self.body.size_hint() }
+    }
+}
+
+/// Where the unread rest of a request body is put when its handler drops it.
+pub(crate) type UnreadBody = Arc<Mutex<Option<TimedBody>>>;
+
+/// The request body that a handler reads.
+pub(crate) struct RequestBody {
+    /// `None` once it is dropped.
+    body: Option<TimedBody>,
+    unread: UnreadBody,
+}
+
+impl RequestBody {
+    pub(crate) fn new(body: Incoming, entry: &ConnectionHandle) -> Self {
+        Self { body: Some(TimedBody::new(body, entry)), unread: UnreadBody::default() }
+    }
+
+    pub(crate) fn unread(&self) -> UnreadBody {
+        Arc::clone(&self.unread)
+    }
+}
+
+impl Drop for RequestBody {
+    fn drop(&mut self) {
+        let rest = self.body.take().filter(|body| {
+            let more = body.body.size_hint().lower().max(body.received);
+            !body.is_over && !body.body.is_end_stream() && more > REST_BYTES_MIN
+        });
+        *self.unread.lock().unwrap_or_else(PoisonError::into_inner) = rest;
+    }
+}
+
+impl HttpBody for RequestBody {
+    type Data = Bytes;
+    type Error = axum::BoxError;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::BoxError>>> {
+        self.body.as_mut().map_or(Poll::Ready(None), |body| body.poll_frame(cx))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.as_ref().is_none_or(|body| body.body.is_end_stream())
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.as_ref().map(|body| body.body.size_hint()).unwrap_or_default()
+    }
+}
+
+/// Reads a body; fails with [`io::ErrorKind::TimedOut`] when it arrives too slowly. Only time spent waiting for the
+/// client counts.
+pub(crate) struct TimedBody {
+    body: Incoming,
+    clock: SharedClock,
+    silence_max: Duration,
+    received: u64,
+    /// Whether it has ended, or failed.
+    is_over: bool,
+    waited: Duration,
+    /// When the current wait began, and its timeout.
+    waiting: Option<(Duration, BoxFuture<'static, ()>)>,
+}
+
+impl TimedBody {
+    fn new(body: Incoming, entry: &ConnectionHandle) -> Self {
+        let (clock, patience) = (Arc::clone(&entry.clock), entry.silence_max);
+        Self {
+            body,
+            clock,
+            silence_max: patience,
+            received: 0,
+            is_over: false,
+            waited: Duration::ZERO,
+            waiting: None,
+        }
+    }
+
+    fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::BoxError>>> {
+        if let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
+            if let Some((since, _)) = self.waiting.take() {
+                self.waited += self.clock.monotonic().saturating_sub(since);
+            }
+            if let Some(data) = frame.as_ref().and_then(|frame| frame.as_ref().ok()?.data_ref()) {
+                self.received += data.len() as u64;
+            }
+            self.is_over |= !matches!(frame, Some(Ok(_)));
+            return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
+        }
+        let (_, over) = self.waiting.get_or_insert_with(|| {
+            let allowed =
+                self.silence_max + Duration::from_millis(self.received * 1000 / BYTES_PER_SECOND_MIN);
+            let (clock, left) = (Arc::clone(&self.clock), allowed.saturating_sub(self.waited));
+            (self.clock.monotonic(), async move { clock.sleep(left).await }.boxed())
+        });
+        if !self.is_over {
+            ready!(over.as_mut().poll(cx));
+            self.is_over = true;
+        }
+        let error = format!("the body arrived too slowly: {} bytes in {:?}", self.received, self.silence_max);
+        Poll::Ready(Some(Err(io::Error::new(io::ErrorKind::TimedOut, error).into())))
+    }
+}
+
+/// A stream that reports to the table when data arrive, and when the client receives nothing.
+pub(crate) struct MonitoredStream<I> {
+    stream: I,
+    entry: ConnectionHandle,
+    untaken: Backpressure,
+}
+
+impl<I> MonitoredStream<I> {
+    pub(crate) fn new(stream: I, entry: ConnectionHandle) -> Self {
+        Self { stream, untaken: Backpressure { entry: entry.clone(), waits: false }, entry }
+    }
+
+    fn report_backpressure<T>(&mut self, sent: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        self.untaken.set(sent.is_pending());
+        sent
+    }
+}
+
+impl<I: AsyncRead + Unpin> AsyncRead for MonitoredStream<I> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let before = buffer.filled().len();
+        ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
+        if buffer.filled().len() > before && !self.entry.is_http2.load(Relaxed) {
+            self.entry.with(ConnectionTable::request_arrives);
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<I: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<I> {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let sent = Pin::new(&mut self.stream).poll_write(cx, bytes);
+        self.report_backpressure(sent)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        pieces: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let sent = Pin::new(&mut self.stream).poll_write_vectored(cx, pieces);
+        self.report_backpressure(sent)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.stream.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let sent = Pin::new(&mut self.stream).poll_flush(cx);
+        self.report_backpressure(sent)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}

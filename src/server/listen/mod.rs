@@ -1,0 +1,349 @@
+//! Accepts connections and serves HTTP on them. When all are in use, a new one replaces the oldest idle one, or is
+//! refused; clients that send nothing are disconnected after a timeout.
+
+pub(crate) mod connections;
+pub(crate) mod http_bodies;
+pub(crate) mod loading_gate;
+pub(crate) mod mail_listener;
+pub(crate) mod request_limits;
+pub(crate) mod tls;
+
+use std::convert::Infallible;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request};
+use axum::response::{IntoResponse as _, Response};
+use http::{StatusCode, Version, header};
+use http_body_util::{BodyExt as _, Limited};
+use hyper::body::Incoming;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto;
+use pd_base::clock::{SharedClock, within};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, watch};
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tower::ServiceExt as _;
+use url::Url;
+
+use super::config::Config;
+use crate::listen::connections::{AdmissionResult, CloseSignal, ConnectionTable, SharedTable};
+use crate::listen::http_bodies::{
+    ConnectionHandle, MonitoredStream, RequestBody, ResponseBody, RunningRequest, UnreadBody, lock,
+};
+
+/// The largest head of a request.
+const HEAD_BYTES: usize = 16 << 10;
+/// Buffer of a connection; an idle one takes about as much memory.
+const BUFFER_BYTES: usize = 16 << 10;
+/// Streams that one HTTP/2 connection may have open.
+const STREAMS: u32 = 256;
+/// Interval of the pings that show whether the client of an HTTP/2 connection is still there.
+const PING_EVERY: Duration = Duration::from_secs(75);
+/// How long running responses may take after the shutdown.
+const DRAIN: Duration = Duration::from_secs(20);
+/// Pause after the system has refused a connection, such as for want of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Pause while evicted connections are still being closed.
+const CROWDED_PAUSE: Duration = Duration::from_millis(2);
+/// Interval between checks for connections that have timed out.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How long the status mentions that clients were refused.
+const HINT_SECONDS: u64 = 300;
+/// So many clients at a time are told that all connections are busy; the connections of others are just closed.
+const REFUSALS: usize = 32;
+/// Timeout of such a refusal, with the client's request.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
+/// Bytes that are read of a refused request: some clients look for a response only when they have sent everything.
+const REFUSED_BYTES: usize = 1 << 20;
+/// The refusal, in the formats of both APIs.
+const REFUSAL: &str = r#"{"status":"retry later","message":"too many connections are busy; please retry later","errors":["all connections that this server takes are busy"],"error":{"message":"Service Unavailable","code":2000,"errors":["all connections that this server takes are busy; please retry later"]}}"#;
+
+pub struct Listener {
+    pub listener: TcpListener,
+    pub router: Router,
+    /// The newest certificate; `None`: plain HTTP.
+    pub tls: Option<watch::Receiver<Arc<rustls::ServerConfig>>>,
+    /// At most this many connections are open at a time.
+    pub connections: usize,
+    /// How long a client may take to send a request, and may be silent in a body.
+    pub client_timeout: Duration,
+    pub counts: Arc<ConnectionCounts>,
+    pub clock: SharedClock,
+    pub shutdown: CancellationToken,
+}
+
+/// Numbers of clients, for the status and the metrics.
+#[derive(Debug, Default)]
+pub struct ConnectionCounts {
+    open: AtomicU64,
+    max: AtomicU64,
+    refused: AtomicU64,
+    /// Monotonic seconds.
+    refused_at: AtomicU64,
+}
+
+impl ConnectionCounts {
+    /// Open connections, their maximum, and refused connections.
+    pub(super) fn counts(&self) -> [u64; 3] {
+        [&self.open, &self.max, &self.refused].map(|count| count.load(Relaxed))
+    }
+
+    /// A hint if clients were refused recently.
+    pub(super) fn hint(&self, now: Duration) -> Option<String> {
+        let [_, most, refused] = self.counts();
+        let lately =
+            refused > 0 && now.as_secs().saturating_sub(self.refused_at.load(Relaxed)) < HINT_SECONDS;
+        lately.then(|| {
+            format!(
+                "all {most} connections were busy, and clients were refused ({refused} so far): check who they are, or raise \
+                 [limits] connections"
+            )
+        })
+    }
+
+    fn count_refused(&self, now: Duration) {
+        self.refused_at.store(now.as_secs(), Relaxed);
+        self.refused.fetch_add(1, Relaxed);
+    }
+}
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+type Http = auto::Builder<TokioExecutor>;
+
+impl Listener {
+    /// Serves until the shutdown, then gives running requests some seconds to finish.
+    pub async fn run(self) {
+        let table: SharedTable =
+            Arc::new(Mutex::new(ConnectionTable::new(self.connections, self.client_timeout)));
+        let (http, tasks) = (Arc::new(http()), TaskTracker::new());
+        self.counts.max.store(self.connections as u64, Relaxed);
+        let refusals = Arc::new(Semaphore::new(REFUSALS));
+        let looking = async {
+            loop {
+                self.clock.sleep(LOOK_EVERY).await;
+                let open = {
+                    let mut table = lock(&table);
+                    table.close_expired(self.clock.monotonic());
+                    table.len()
+                };
+                self.counts.open.store(open as u64, Relaxed);
+            }
+        };
+        let accepting = async {
+            loop {
+                let Some((stream, local)) = self.accept(&table).await else { continue };
+                let tls = self.tls.as_ref().map(|config| TlsAcceptor::from(Arc::clone(&config.borrow())));
+                let entered = loop {
+                    let entered = lock(&table).admit(local, self.clock.monotonic());
+                    let AdmissionResult::RetryAfter(rest) = entered else { break entered };
+                    self.clock.sleep(rest).await;
+                };
+                if let AdmissionResult::Admitted(id, end) = entered {
+                    let (table, clock) = (Arc::clone(&table), Arc::clone(&self.clock));
+                    let (patience, shared) = (self.client_timeout, Arc::new(AtomicBool::new(false)));
+                    let entry =
+                        ConnectionHandle { table, id, clock, silence_max: patience, is_http2: shared };
+                    let serving = serve(Arc::clone(&http), stream, tls, self.router.clone(), entry, end);
+                    tasks.spawn(serving);
+                    continue;
+                }
+                self.counts.count_refused(self.clock.monotonic());
+                if let Ok(permit) = Arc::clone(&refusals).try_acquire_owned() {
+                    let (http, clock) = (Arc::clone(&http), Arc::clone(&self.clock));
+                    tasks.spawn(async move {
+                        within(&*clock, REFUSAL_TIMEOUT, refuse(&http, stream, tls)).await;
+                        drop(permit);
+                    });
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = self.shutdown.cancelled() => {}
+            () = looking => {}
+            () = accepting => {}
+        }
+        drop(self.listener);
+        lock(&table).close_all(self.clock.monotonic());
+        tasks.close();
+        if within(&*self.clock, DRAIN, tasks.wait()).await.is_none() {
+            tracing::warn!("some connections did not end in time, and are closed");
+            lock(&table).abort_all();
+        }
+    }
+
+    /// The next connection, and whether it comes from this machine.
+    async fn accept(&self, table: &SharedTable) -> Option<(TcpStream, bool)> {
+        while lock(table).is_crowded() {
+            self.clock.sleep(CROWDED_PAUSE).await;
+        }
+        match self.listener.accept().await {
+            Ok((stream, peer)) => {
+                // Responses are small and written at once: waiting for more data would only delay them.
+                let _ = stream.set_nodelay(true);
+                Some((stream, peer.ip().to_canonical().is_loopback()))
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot accept a connection");
+                lock(table).evict_idle(self.clock.monotonic());
+                self.clock.sleep(ACCEPT_PAUSE).await;
+                None
+            }
+        }
+    }
+}
+
+fn http() -> Http {
+    let mut http = auto::Builder::new(TokioExecutor::new());
+    http.http1()
+        // A client that closes its side after a request still waits for the response.
+        .half_close(true)
+        .max_buf_size(BUFFER_BYTES.max(HEAD_BYTES))
+        .header_read_timeout(None)
+        .keep_alive(true);
+    http.http2()
+        .timer(TokioTimer::new())
+        .keep_alive_interval(PING_EVERY)
+        .max_concurrent_streams(STREAMS)
+        .max_header_list_size(16 << 10);
+    http
+}
+
+/// Serves a connection until it ends or is closed.
+async fn serve(
+    http: Arc<Http>,
+    stream: TcpStream,
+    tls: Option<TlsAcceptor>,
+    router: Router,
+    entry: ConnectionHandle,
+    end: CloseSignal,
+) {
+    let _place = TableEntry(entry.clone());
+    let peer = stream.peer_addr().ok().map(ConnectInfo);
+    let serving = async {
+        let Some(tls) = tls else { return serve_http(&http, stream, peer, router, &entry, &end).await };
+        let stream = tokio::select! {
+            biased;
+            stream = tls.accept(stream) => stream?,
+            () = end.graceful.cancelled() => return Err("the TLS handshake took too long".into()),
+        };
+        serve_http(&http, stream, peer, router, &entry, &end).await
+    };
+    let served = tokio::select! {
+        biased;
+        served = serving => served,
+        () = end.immediate.cancelled() => Err("it did not end in time".into()),
+    };
+    if let Err(error) = served {
+        tracing::debug!(%error, "a connection ended");
+    }
+}
+
+/// Removes a connection from the table when this is dropped.
+struct TableEntry(ConnectionHandle);
+
+impl Drop for TableEntry {
+    fn drop(&mut self) {
+        self.0.with(|table, id, _| table.remove(id));
+    }
+}
+
+async fn serve_http<I>(
+    http: &Http,
+    stream: I,
+    peer: Option<ConnectInfo<SocketAddr>>,
+    router: Router,
+    entry: &ConnectionHandle,
+    end: &CloseSignal,
+) -> Result<(), Failure>
+where
+    I: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+{
+    let service = service_fn(|request: Request<Incoming>| {
+        entry.is_http2.store(request.version() == Version::HTTP_2, Relaxed);
+        let under_way = RunningRequest::begin(entry.clone());
+        // A client that waits for `100 Continue` sends nothing more when it is refused, and HTTP/2 can end a single
+        // request.
+        let says_all =
+            request.version() == Version::HTTP_11 && !request.headers().contains_key(header::EXPECT);
+        let mut request = request.map(|body| RequestBody::new(body, entry));
+        if let Some(peer) = peer {
+            request.extensions_mut().insert(peer);
+        }
+        let unread = if says_all { request.body().unread() } else { UnreadBody::default() };
+        let answering = router.clone().oneshot(request.map(Body::new));
+        async move { Ok::<_, Infallible>(ResponseBody::to(under_way, answering.await?, &unread)) }
+    });
+    let stream = TokioIo::new(MonitoredStream::new(stream, entry.clone()));
+    let mut connection = pin!(http.serve_connection(stream, service));
+    tokio::select! {
+        biased;
+        () = end.graceful.cancelled() => connection.as_mut().graceful_shutdown(),
+        served = connection.as_mut() => return served,
+    }
+    connection.await
+}
+
+/// Tells a client that all connections are busy.
+async fn refuse(http: &Http, stream: TcpStream, tls: Option<TlsAcceptor>) -> Result<(), Failure> {
+    match tls {
+        Some(tls) => refuse_on(http, tls.accept(stream).await?).await,
+        None => refuse_on(http, stream).await,
+    }
+}
+
+async fn refuse_on<I: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+    http: &Http,
+    stream: I,
+) -> Result<(), Failure> {
+    let service = service_fn(|request: Request<Incoming>| async move {
+        let _ = Limited::new(request.into_body(), REFUSED_BYTES).collect().await;
+        Ok::<_, Infallible>(refusal())
+    });
+    http.serve_connection(TokioIo::new(stream), service).await
+}
+
+fn refusal() -> Response {
+    let headers = [
+        (header::CONTENT_TYPE, "application/json; charset=utf-8"),
+        (header::RETRY_AFTER, "1"),
+        (header::CONNECTION, "close"),
+    ];
+    (StatusCode::SERVICE_UNAVAILABLE, headers, REFUSAL).into_response()
+}
+
+/// Binds the address.
+///
+/// # Errors
+/// If it is in use, or not an address of this machine.
+pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = match address {
+        SocketAddr::V4(_) => tokio::net::TcpSocket::new_v4()?,
+        SocketAddr::V6(_) => tokio::net::TcpSocket::new_v6()?,
+    };
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(4096)
+}
+
+/// The server's URL for clients on this machine.
+pub(super) fn base_url(config: &Config, address: SocketAddr) -> Url {
+    let scheme = if config.tls.is_some() { "https" } else { "http" };
+    let host = match address {
+        SocketAddr::V4(v4) if v4.ip().is_unspecified() => format!("127.0.0.1:{}", v4.port()),
+        SocketAddr::V6(v6) if v6.ip().is_unspecified() => format!("[::1]:{}", v6.port()),
+        other => other.to_string(),
+    };
+    Url::parse(&format!("{scheme}://{host}")).expect("an address makes a URL")
+}

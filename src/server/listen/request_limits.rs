@@ -1,0 +1,94 @@
+//! Limits concurrent REST requests; further ones are refused at once. Events, commands and reads have separate limits,
+//! so that reads cannot block an event or an acknowledgement. Under load, reads are refused first.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse as _, Response};
+use http::Method;
+use pd_base::ids::SharedIds;
+use pd_pipeline::overload::reads_allowed;
+
+use crate::status::load::Load;
+
+/// Reads of the process's health, which are answered from memory: they are needed most under load, which does not limit
+/// them.
+const ALWAYS: &[&str] = &["/health", "/metrics", "/status"];
+/// Where users answer messages. To read the page behind a link is part of the acknowledgement.
+const ANSWERS: &[&str] = &["/a/", "/answers/"];
+
+struct Bounds {
+    most: usize,
+    reads: AtomicUsize,
+    commands: AtomicUsize,
+    load: Load,
+    ids: SharedIds,
+}
+
+/// Limits `router` to so many concurrent reads, and as many commands; to fewer reads while `load` is high.
+pub(crate) fn requests(router: Router, most: u64, load: Load, ids: SharedIds) -> Router {
+    let most = usize::try_from(most).unwrap_or(usize::MAX);
+    let bounds = Bounds { most, reads: AtomicUsize::new(0), commands: AtomicUsize::new(0), load, ids };
+    router.layer(from_fn_with_state(Arc::new(bounds), limit))
+}
+
+/// A running request, counted until this is dropped.
+struct RequestSlot<'a>(&'a AtomicUsize);
+
+impl<'a> RequestSlot<'a> {
+    fn enter(at_work: &'a AtomicUsize, most: usize) -> Option<Self> {
+        let entered = Self(at_work);
+        (at_work.fetch_add(1, SeqCst) < most).then_some(entered)
+    }
+}
+
+impl Drop for RequestSlot<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, SeqCst);
+    }
+}
+
+fn is_read(method: &Method, path: &str) -> bool {
+    matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS)
+        && !ANSWERS.iter().any(|start| path.starts_with(start))
+}
+
+async fn limit(State(bounds): State<Arc<Bounds>>, request: Request, next: Next) -> Response {
+    let (at_work, most) = match is_read(request.method(), request.uri().path()) {
+        true if ALWAYS.contains(&request.uri().path()) => (&bounds.reads, bounds.most),
+        true => (&bounds.reads, reads_allowed(bounds.load.pressure(), bounds.most)),
+        false => (&bounds.commands, bounds.most),
+    };
+    match RequestSlot::enter(at_work, most) {
+        Some(_at_work) => next.run(request).await,
+        None => {
+            let retry_after = bounds.load.admission.retry_after(bounds.ids.random());
+            let refusal = pd_api::Error::too_many(Duration::from_secs(retry_after));
+            refusal.with_line("too many requests are being worked on".to_owned()).into_response()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn answers_rank_above_reads() {
+        for (method, path, expected) in [
+            (Method::GET, "/incidents", true),
+            (Method::HEAD, "/i/4", true),
+            (Method::PUT, "/incidents", false),
+            (Method::GET, "/a/token", false),
+            (Method::POST, "/a/token", false),
+            (Method::GET, "/answers/gateway", false),
+            (Method::GET, "/addons", true),
+        ] {
+            assert_eq!(is_read(&method, path), expected, "{method} {path}");
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Copies an installation while its server runs.
+//!
+//! All journals are copied as of one moment. Stores in several files cannot be opened in the same instant, so every
+//! cursor is checked against its journal; if an entry was written in between, the stores are opened again. The archive
+//! is copied last: the journals refer to it, never the reverse.
+
+use std::path::Path;
+
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::disk;
+
+use super::manifest::{self, BackupFile, Manifest};
+use super::stores::{self, StoresByRole};
+use super::{Error, Installation, Summary, files, recover};
+
+/// Attempts to open the stores so that their cursors match. More do not help: then the installation itself needs `pd
+/// recover`.
+const OPEN_ATTEMPTS_MAX: u32 = 20;
+
+/// Copies all stores and the key file into the new directory `to`, as of one moment. The server may run meanwhile.
+///
+/// # Errors
+/// `to` exists, or copying failed; then `to` is removed again.
+pub fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
+    if to.exists() {
+        return Err(Error::Exists(to.to_owned()));
+    }
+    files::create_dir(to)?;
+    let made = copy_all(of, to);
+    if made.is_err() {
+        // A partial backup is useless. If it cannot be removed, the first error is still the one to report.
+        drop(std::fs::remove_dir_all(to));
+    }
+    made
+}
+
+fn copy_all(of: &Installation, to: &Path) -> Result<Summary, Error> {
+    let mut parts = Vec::new();
+    let mut looks = stores::open_read_only(of)?;
+    for _ in 1..OPEN_ATTEMPTS_MAX {
+        let journals = StoresByRole::new(&looks);
+        if looks.len() == 1 || stores::block_on(recover::find_mismatches(&journals))?.is_empty() {
+            break;
+        }
+        looks = stores::open_read_only(of)?;
+    }
+    for (look, roles) in &looks {
+        let name = format!("{}.db", roles.join("-"));
+        look.copy_to(&to.join(&name))?;
+        parts.push(BackupFile::from_file(to, &name, roles.clone())?);
+    }
+    drop(looks);
+    let from = stores::archive_file(of)?;
+    if from.is_file() {
+        pd_store::sqlite::archive::copy_file(&from, &to.join("archive.db"))?;
+        parts.push(BackupFile::from_file(to, "archive.db", vec!["archive".to_owned()])?);
+    }
+    files::copy(&of.data.join("key"), &to.join("key"))?;
+    parts.push(BackupFile::from_file(to, "key", vec!["key".to_owned()])?);
+    let (files, bytes) = (parts.len() as u64 + 1, parts.iter().map(|part| part.bytes).sum::<u64>());
+    let manifest = Manifest::new(SystemClock::new().now().to_iso(), parts).encode();
+    files::write(&to.join(manifest::NAME), &manifest)?;
+    files::sync_dir(to)?;
+    files::sync_dir(disk::parent_dir(to))?;
+    Ok(Summary { path: to.to_owned(), files, bytes: bytes + manifest.len() as u64 })
+}

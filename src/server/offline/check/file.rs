@@ -1,0 +1,65 @@
+//! Checks of a store in a file.
+
+use std::path::Path;
+
+use pd_domain::format;
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::stage::Replica;
+use pd_store::journal::JournalName;
+use pd_store::sqlite::journal::{ReadOnlyStore, examine};
+use serde_json::json;
+
+use super::{CheckStatus, StoreChecks};
+use crate::offline::stores::block_on;
+
+/// Less free space, in bytes, is a warning.
+const LOW_SPACE: u64 = 1 << 30;
+
+pub(super) fn check(found: &mut StoreChecks, path: &Path) {
+    if !path.exists() {
+        let result = "does not exist: `pd serve` creates it";
+        return found.add("file", CheckStatus::Warning, result, json!({ "bytes": null }));
+    }
+    let examined = match examine(path) {
+        Ok(examined) => examined,
+        Err(error) => return found.add("file", CheckStatus::Bad, error.to_string(), json!({})),
+    };
+    found.add("file", CheckStatus::Ok, mebibytes(examined.bytes), json!({ "bytes": examined.bytes }));
+    match examined.damage {
+        None => found.add("integrity", CheckStatus::Ok, "quick check passed", json!({})),
+        Some(damage) => {
+            let result = format!("{damage}: stop the server and restore a backup");
+            found.add("integrity", CheckStatus::Bad, result, json!({}));
+        }
+    }
+    let free = examined.disk_free;
+    let (verdict, result) = match (examined.read_only, free < LOW_SPACE) {
+        (true, _) => (CheckStatus::Bad, "the file system is read-only".to_owned()),
+        (_, true) => (CheckStatus::Warning, format!("only {} free on this disk", mebibytes(free))),
+        _ => (CheckStatus::Ok, format!("{} free on this disk", mebibytes(free))),
+    };
+    found.add("room", verdict, result, json!({ "free_bytes": free }));
+}
+
+/// Checks the format of stored data; `path` is the store with the incidents' journal.
+pub(super) fn check_format(found: &mut StoreChecks, path: &Path) {
+    if !path.exists() {
+        return;
+    }
+    let read = block_on(async {
+        let look = ReadOnlyStore::open(path)?;
+        Ok(Replica::<Incidents>::load(&look, &JournalName::incidents()).await?.state.format)
+    });
+    match read.map(format::of) {
+        Ok(used) if used < format::NEWEST => {
+            let result = format!("format {used}; `pd store upgrade` switches to {}", format::NEWEST);
+            found.add("format", CheckStatus::Ok, result, json!({ "format": used }));
+        }
+        Ok(used) => found.add("format", CheckStatus::Ok, format!("format {used}"), json!({ "format": used })),
+        Err(error) => found.add("format", CheckStatus::Bad, error.to_string(), json!({})),
+    }
+}
+
+fn mebibytes(bytes: u64) -> String {
+    format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))
+}

@@ -1,0 +1,87 @@
+//! Checks whether an installation's stores are reliable, as seen from this machine.
+
+mod cluster;
+mod file;
+
+use std::path::Path;
+
+use pd_base::clock::SystemClock;
+use pd_base::config::{StoreUrl, Stores};
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use super::Error;
+use crate::{archive_path, journal_path};
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum CheckStatus {
+    Ok,
+    /// Works, but could be better.
+    Warning,
+    /// Must not be relied on before it is repaired.
+    Bad,
+}
+
+#[derive(Clone, PartialEq, Debug, Serialize)]
+pub struct Check {
+    /// URL of the store.
+    pub store: String,
+    /// Name of the check: `node`, `margin`, `integrity`, …
+    pub check: &'static str,
+    /// Result as text.
+    pub result: String,
+    pub verdict: CheckStatus,
+    /// The result's numbers.
+    #[serde(flatten)]
+    pub details: Map<String, Value>,
+}
+
+/// Collects the checks of one store.
+struct StoreChecks {
+    store: String,
+    checks: Vec<Check>,
+}
+
+impl StoreChecks {
+    fn add(&mut self, check: &'static str, verdict: CheckStatus, result: impl Into<String>, details: Value) {
+        let details = match details {
+            Value::Object(details) => details,
+            _ => Map::new(),
+        };
+        let store = self.store.clone();
+        self.checks.push(Check { store, check, result: result.into(), verdict, details });
+    }
+}
+
+/// Checks every store once. An unreachable store is a failed check, not an error.
+///
+/// # Errors
+/// The path of a store cannot be determined.
+pub async fn check(stores: &Stores, data: &Path) -> Result<Vec<Check>, Error> {
+    let clock = SystemClock::new();
+    let mut checks: Vec<Check> = Vec::new();
+    for (role, url) in stores.all() {
+        let path = match url {
+            StoreUrl::Sqlite(_) if role == "archive" => Some(archive_path(url, data)?),
+            StoreUrl::Sqlite(_) => Some(journal_path(url, data)?),
+            StoreUrl::Cassandra(_) => None,
+        };
+        let store = path.clone().map_or_else(|| url.clone(), StoreUrl::Sqlite).to_string();
+        if checks.iter().any(|check| check.store == store) {
+            continue;
+        }
+        let mut found = StoreChecks { store, checks: Vec::new() };
+        if let Some(path) = path {
+            file::check(&mut found, &path);
+            if role != "archive" && *url == stores.incidents {
+                file::check_format(&mut found, &path);
+            }
+        }
+        if let StoreUrl::Cassandra(url) = url {
+            cluster::check(&mut found, url, &stores.cassandra, &clock).await;
+        }
+        checks.extend(found.checks);
+    }
+    Ok(checks)
+}

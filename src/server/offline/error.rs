@@ -1,0 +1,125 @@
+//! Errors of work on an installation from outside its server.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use pd_pipeline::stage;
+use pd_store::{cassandra, journal};
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("cannot use {}: {source}", path.display())]
+    File { path: PathBuf, source: io::Error },
+    #[error("no installation found: {} does not exist", .0.display())]
+    NoInstallation(PathBuf),
+    #[error("{} already exists", .0.display())]
+    Exists(PathBuf),
+    #[error("{} is in use: a server runs on this installation", .0.display())]
+    InUse(PathBuf),
+    #[error("the server refused to create the token: {0}")]
+    TokenRefused(String),
+    #[error("the server did not create the token within {} s; nothing was changed", .0.as_secs())]
+    NoAnswer(Duration),
+    #[error(transparent)]
+    Open(#[from] pd_store::sqlite::journal::OpenError),
+    #[error(transparent)]
+    NotAFile(#[from] crate::NotAFile),
+    #[error(transparent)]
+    Copy(#[from] pd_store::sqlite::journal::BackupError),
+    #[error(transparent)]
+    Store(#[from] journal::Error),
+    #[error(transparent)]
+    Stage(#[from] stage::Error),
+    /// Not a backup, or an incomplete one.
+    #[error("{} is not a complete backup: {reason}", path.display())]
+    NotABackup { path: PathBuf, reason: String },
+    #[error("the backup does not match [store]: {0}")]
+    StoresDiffer(String),
+    #[error("there is no journal `{0}`")]
+    NoJournal(String),
+    #[error("entries of {log} below {first} were truncated")]
+    Truncated {
+        log: String,
+        /// The oldest remaining entry.
+        first: u64,
+    },
+    /// The store was moved away, or is an unfinished copy.
+    #[error("{store}: {refused}")]
+    Unusable { store: String, refused: journal::StoreUnusable },
+    #[error("{0} already holds an installation or a part of one; nothing was copied")]
+    NotEmpty(String),
+    /// The destination of a copy holds something that the source does not.
+    #[error("{store} does not match the source: {what}: {reason}")]
+    ContentDiffers { store: String, what: String, reason: String },
+    /// The copy differs from the source when both are read again.
+    #[error("the copy differs from the source: {0}; the source is unchanged")]
+    CopyDiffers(String),
+    /// Processes that still use a cluster.
+    #[error("{store}: these processes ran within the last minute: {}", nodes.join(", "))]
+    ProcessesRunning { store: String, nodes: Vec<String> },
+    #[error(transparent)]
+    Cluster(#[from] cassandra::OpenError),
+    #[error("{store}: {reason}")]
+    Init { store: String, reason: cassandra::InitError },
+    #[error("cannot open the archive {}: {reason}", path.display())]
+    Archive { path: PathBuf, reason: pd_store::sqlite::archive::OpenError },
+    #[error(transparent)]
+    ArchiveOnCluster(#[from] pd_store::cassandra::archive::ArchiveError),
+    /// The key file cannot be used, or this is not the next step of its rotation.
+    #[error(transparent)]
+    Key(#[from] pd_pipeline::keyring::Error),
+    /// The caller cannot write the results.
+    #[error(transparent)]
+    Output(#[from] io::Error),
+}
+
+impl Error {
+    /// What to do next.
+    pub fn hint(&self) -> Option<String> {
+        let hint = match self {
+            Self::NoInstallation(_) => {
+                "give its data directory with --data, and its configuration with --config"
+            }
+            Self::Exists(_) => "choose another directory; `pd restore --replace` moves existing files aside",
+            Self::InUse(_) | Self::Open(pd_store::sqlite::journal::OpenError::Locked { .. }) => {
+                "stop the server first"
+            }
+            Self::NotABackup { .. } => "give the directory that `pd backup` created, or an older backup",
+            Self::StoresDiffer(_) => "configure [store] as it was, with one file for each of the backup's",
+            Self::NoJournal(_) => "`pd journal` without a name lists them",
+            Self::Truncated { first, .. } => return Some(format!("start with `--from {first}`")),
+            Self::NoAnswer(_) => {
+                "see its log and `pd status`: it may be an older release, or its store may be unreachable"
+            }
+            Self::Stage(_) => "`pd recover` shows more",
+            Self::NotEmpty(_) => "give a store that was never used",
+            Self::ContentDiffers { .. } => {
+                "the source was used after the copy started, or the copy is of another installation: give an empty store"
+            }
+            Self::ProcessesRunning { .. } => "stop these processes and wait a minute, or use `--force`",
+            Self::File { .. }
+            | Self::TokenRefused(_)
+            | Self::Unusable { .. }
+            | Self::CopyDiffers(_)
+            | Self::Cluster(_)
+            | Self::Init { .. }
+            | Self::Archive { .. }
+            | Self::ArchiveOnCluster(_)
+            | Self::Open(_)
+            | Self::NotAFile(_)
+            | Self::Copy(_)
+            | Self::Store(_)
+            | Self::Key(_)
+            | Self::Output(_) => {
+                return None;
+            }
+        };
+        Some(hint.to_owned())
+    }
+
+    /// For `map_err`: an I/O error at `path`.
+    pub(super) fn at(path: &Path) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::File { path: path.to_owned(), source }
+    }
+}

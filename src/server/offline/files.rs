@@ -1,0 +1,78 @@
+//! Files: locks, synced writes, digests.
+
+use std::fs::{self, DirBuilder, File, TryLockError};
+use std::io::{Read as _, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::path::Path;
+
+use pd_base::disk;
+use sha2::{Digest as _, Sha256};
+
+use super::Error;
+
+/// Creates a directory that only its owner may use, and missing parents.
+pub(super) fn create_dir(path: &Path) -> Result<(), Error> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(Error::at(path))
+}
+
+/// Takes the lock that a server holds while it runs; dropping the file releases it.
+pub(super) fn lock(path: &Path) -> Result<File, Error> {
+    let file =
+        File::options().create(true).truncate(false).write(true).open(path).map_err(Error::at(path))?;
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => Err(Error::InUse(path.to_owned())),
+        Err(TryLockError::Error(source)) => Err(Error::File { path: path.to_owned(), source }),
+    }
+}
+
+/// Writes and syncs a file that only its owner may read.
+pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), Error> {
+    let written = || {
+        let mut file = File::options().create(true).truncate(true).write(true).mode(0o600).open(path)?;
+        file.write_all(bytes)?;
+        file.sync_all()
+    };
+    written().map_err(Error::at(path))
+}
+
+/// Copies a file and syncs the copy, which only its owner may read. The destination must not exist.
+pub(super) fn copy(from: &Path, to: &Path) -> Result<(), Error> {
+    let mut source = File::open(from).map_err(Error::at(from))?;
+    let mut copied = || {
+        let mut file = File::options().create_new(true).write(true).mode(0o600).open(to)?;
+        std::io::copy(&mut source, &mut file)?;
+        file.sync_all()
+    };
+    copied().map_err(Error::at(to))
+}
+
+/// Syncs a directory, so that new names in it survive a power loss.
+pub(super) fn sync_dir(path: &Path) -> Result<(), Error> {
+    disk::sync_dir(path).map_err(Error::at(path))
+}
+
+/// Size in bytes, and SHA-256 in hexadecimal.
+pub(super) fn digest(path: &Path) -> Result<(u64, String), Error> {
+    let mut file = File::open(path).map_err(Error::at(path))?;
+    let (mut digest, mut bytes, mut buffer) = (Sha256::new(), 0, vec![0; 1 << 20]);
+    loop {
+        let read = file.read(&mut buffer).map_err(Error::at(path))?;
+        if read == 0 {
+            break;
+        }
+        digest.update(&buffer[..read]);
+        bytes += read as u64;
+    }
+    let hex = digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+    Ok((bytes, hex))
+}
+
+/// Renames a file if it exists; returns whether it did.
+pub(super) fn rename_if_exists(from: &Path, to: &Path) -> Result<bool, Error> {
+    match fs::rename(from, to) {
+        Ok(()) => Ok(true),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound && !from.exists() => Ok(false),
+        Err(source) => Err(Error::File { path: from.to_owned(), source }),
+    }
+}

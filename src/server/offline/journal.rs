@@ -1,0 +1,152 @@
+//! Reads journals for `pd journal`.
+
+use std::io;
+use std::sync::Arc;
+
+use pd_pipeline::door;
+use pd_pipeline::stage::Body;
+use pd_store::journal::{
+    DoorJournal, Entry, Extent, JournalName, JournalStore as _, ReadResult, Seq, StoreRole,
+};
+use pd_store::sqlite::journal::ReadOnlyStore;
+use serde_json::{Map, Value, json};
+
+use super::stores::{self, StoresByRole};
+use super::{Error, Installation, JournalQuery};
+
+/// Bytes of entries read at once.
+const READ_BYTES: usize = 4 << 20;
+
+type EntryCallback<'a> = &'a mut dyn FnMut(Value) -> io::Result<()>;
+
+/// Passes the entries of a journal, or the list of journals, to `each`, in order. The server may run meanwhile.
+///
+/// # Errors
+/// The journal cannot be read, or `each` failed.
+pub fn journal(of: &Installation, query: &JournalQuery, each: EntryCallback<'_>) -> Result<(), Error> {
+    let looks = stores::open_read_only(of)?;
+    match &query.journal {
+        None => list(&looks)?.into_iter().take(limit(query)).try_for_each(each).map_err(Error::Output),
+        Some(name) => {
+            let log: JournalName = name.parse().map_err(|_| Error::NoJournal(name.clone()))?;
+            entries(&StoresByRole::new(&looks), &log, query, each)
+        }
+    }
+}
+
+fn limit(query: &JournalQuery) -> usize {
+    usize::try_from(query.limit).unwrap_or(usize::MAX)
+}
+
+/// One object per journal.
+fn list(looks: &[(Arc<ReadOnlyStore>, Vec<String>)]) -> Result<Vec<Value>, Error> {
+    stores::block_on(async {
+        let mut lines = Vec::new();
+        for (look, _) in looks {
+            for log in look.journals().await? {
+                let Extent { first, next, bytes, closed } = look.extent(&log).await?;
+                let snapshots: Vec<_> = look
+                    .snapshots(&log)
+                    .await?
+                    .iter()
+                    .map(|s| json!({"at": s.at, "parts": s.parts, "taken_at": s.taken_at.to_iso_millis()}))
+                    .collect();
+                lines.push(json!({
+                    "log": log, "first": first, "next": next, "bytes": bytes, "closed": closed,
+                    "snapshots": snapshots,
+                }));
+            }
+        }
+        Ok(lines)
+    })
+}
+
+/// One object per entry.
+fn entries(
+    journals: &StoresByRole,
+    log: &JournalName,
+    query: &JournalQuery,
+    each: EntryCallback<'_>,
+) -> Result<(), Error> {
+    let journal = journals.of(log);
+    let (known, extent) = stores::block_on(async {
+        Ok((journal.journals().await?.contains(log), journal.extent(log).await?))
+    })?;
+    if !known {
+        return Err(Error::NoJournal(log.to_string()));
+    }
+    let mut at = Seq(query.from.unwrap_or(extent.first.0));
+    let mut left = limit(query);
+    while left > 0 {
+        let run = stores::block_on(async { Ok(journal.read(log, at, READ_BYTES).await?) })?;
+        let entries = match run {
+            ReadResult::Run { entries, .. } => entries,
+            ReadResult::Truncated { first } => {
+                return Err(Error::Truncated { log: log.to_string(), first: first.0 });
+            }
+        };
+        if entries.is_empty() {
+            break;
+        }
+        for entry in entries.iter().take(left) {
+            each(line(log, at, entry))?;
+            at = at.next();
+        }
+        left = left.saturating_sub(entries.len());
+    }
+    Ok(())
+}
+
+/// An entry's metadata and content, or why the content cannot be read.
+fn line(log: &JournalName, seq: Seq, entry: &Entry) -> Value {
+    let mut line = Map::new();
+    line.insert("log".to_owned(), json!(log));
+    line.insert("seq".to_owned(), json!(seq));
+    line.insert("id".to_owned(), json!(entry.id));
+    line.insert("writer".to_owned(), json!(entry.writer));
+    line.insert("at".to_owned(), json!(entry.at.to_iso_millis()));
+    line.insert("format".to_owned(), json!(entry.format));
+    line.extend(entry_content(log, seq, entry).unwrap_or_else(|reason| {
+        [("unreadable".to_owned(), json!(reason)), ("bytes".to_owned(), json!(entry.body.len()))]
+            .into_iter()
+            .collect()
+    }));
+    Value::Object(line)
+}
+
+fn entry_content(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Map<String, Value>, String> {
+    if [JournalName::moved(), JournalName::copying()].contains(log) {
+        return serde_json::from_slice(&entry.body).map_err(|error| error.to_string());
+    }
+    if log.role() != Some(StoreRole::Doors) {
+        let Body { cursors, dropped, facts } =
+            Body::<Value>::decode(log, seq, entry).map_err(|error| error.to_string())?;
+        let cursors: Map<String, Value> =
+            cursors.into_iter().map(|(log, cursor)| (log.to_string(), json!(cursor))).collect();
+        let mut said =
+            Map::from_iter([("cursors".to_owned(), cursors.into()), ("facts".to_owned(), facts.into())]);
+        if !dropped.is_empty() {
+            said.insert("dropped".to_owned(), json!(dropped));
+        }
+        return Ok(said);
+    }
+    if entry.format != door::FORMAT {
+        return Err(format!("it has format {}, but this release reads {}", entry.format, door::FORMAT));
+    }
+    let (what, items) = if let Some((_, DoorJournal::Events)) = log.door() {
+        ("events", door::records(&entry.body).map(|record| event(record?)).collect::<Result<Vec<_>, _>>()?)
+    } else {
+        let lines = door::lines(&entry.body).map(serde_json::from_slice::<Value>).collect::<Result<_, _>>();
+        let what = if log.is_door_index() { "doors" } else { "commands" };
+        (what, lines.map_err(|error| error.to_string())?)
+    };
+    Ok([(what.to_owned(), Value::from(items))].into_iter().collect())
+}
+
+/// An event with its body as JSON, or as text if it is not JSON.
+fn event(record: door::Record<'_>) -> Result<Value, String> {
+    let mut event = serde_json::to_value(&record.head).map_err(|error| error.to_string())?;
+    event["body"] = serde_json::from_slice(record.body)
+        .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(record.body).into_owned()));
+    Ok(event)
+}

@@ -1,0 +1,80 @@
+//! Work on an installation from outside its server: backup, restore, recovery, reading journals, and creating, checking
+//! and moving its stores.
+//!
+//! A server may run during a backup and while journals are read, but not during a restore or while a recovery is
+//! applied.
+
+mod backup;
+mod check;
+mod compare_tokens;
+mod copy;
+mod error;
+mod files;
+mod init;
+mod journal;
+mod key;
+mod manifest;
+mod progress;
+mod recover;
+mod restore;
+mod stores;
+mod token_request;
+
+use std::path::PathBuf;
+
+use serde::Serialize;
+
+pub use backup::backup;
+pub use check::{Check, CheckStatus, check};
+pub use compare_tokens::{TokenChanges, compare_tokens, revoke_tokens};
+pub use copy::{MoveRequest, MoveSummary, Phase, Progress, ProgressCallback, copy};
+pub use error::Error;
+pub use init::{InitResult, init};
+pub use journal::journal;
+pub use key::rotate_key;
+pub use progress::{backup_progress, restore_progress};
+pub use recover::recover;
+pub use restore::restore;
+pub use token_request::{ANSWER_TIMEOUT, TokenState, create_token};
+
+use crate::config::Config;
+
+pub use crate::RESTORED;
+pub use pd_domain::token::Token;
+pub use pd_pipeline::keyring::RotationResult;
+
+#[derive(Clone, Debug)]
+pub struct Installation {
+    pub config: Config,
+    /// Data directory.
+    pub data: PathBuf,
+}
+
+/// Result of a backup or a restore.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Summary {
+    /// Directory that was written.
+    pub path: PathBuf,
+    pub files: u64,
+    pub bytes: u64,
+}
+
+/// A problem that stops a stage until an operator decides.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+pub struct Finding {
+    /// Journal of the stopped stage.
+    pub log: String,
+    pub problem: String,
+    /// What recovery does, or did.
+    pub remedy: String,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct JournalQuery {
+    /// Name of the journal; `None` lists the journals.
+    pub journal: Option<String>,
+    /// First slot; `None` starts at the oldest entry.
+    pub from: Option<u64>,
+    /// Maximum number of results.
+    pub limit: u64,
+}

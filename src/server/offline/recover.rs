@@ -1,0 +1,213 @@
+//! Finds cursors that do not match the journals they point into, and corrects them on request.
+//!
+//! A cursor stops matching when one store was restored from an older backup than the others. Entries that were read and
+//! then lost stay processed: their facts are in the reader's own journal. Entries written since then are new. Which
+//! ones these are is not recorded; but a reader's entry holds its time, so everything in the source up to that time had
+//! been read, and everything younger had not.
+
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use pd_base::clock::{SharedClock, SystemClock};
+use pd_base::ids::{Ids as _, SystemIds};
+use pd_base::time::Timestamp;
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::notify::stage::Notify;
+use pd_pipeline::stage::{self, Body, Cursor, FORMAT, Replica, Stage as _, Wakeup};
+use pd_store::journal::{AppendResult, Entry, JournalName, JournalStore, ReadResult, Seq};
+use pd_store::sqlite::journal::{Options, SqliteStore};
+use serde::de::IgnoredAny;
+use uuid::Uuid;
+
+use super::stores::{self, StoresByRole};
+use super::{Error, Finding, Installation, RESTORED, files};
+
+const READ_BYTES: usize = 4 << 20;
+
+/// A stage that has stopped.
+pub(super) struct Mismatch {
+    reader: JournalName,
+    finding: Finding,
+    /// The source and the corrected cursor; `None` if recovery cannot help.
+    cursor: Option<(JournalName, Cursor)>,
+}
+
+/// Finds stopped stages; with `apply`, corrects their cursors so that they can continue.
+///
+/// # Errors
+/// A store cannot be read, or a server runs while `apply` is set.
+pub fn recover(of: &Installation, apply: bool) -> Result<Vec<Finding>, Error> {
+    if !apply {
+        let journals = StoresByRole::new(&stores::open_read_only(of)?);
+        let found = stores::block_on(find_mismatches(&journals))?;
+        return Ok(found.into_iter().map(|mismatch| mismatch.finding).collect());
+    }
+    // Opened read-only first: opening for writing would create a missing store.
+    drop(stores::open_read_only(of)?);
+    let _lock = files::lock(&of.data.join("lock"))?;
+    let clock: SharedClock = Arc::new(SystemClock::new());
+    let mut open = Vec::new();
+    for (path, roles) in stores::journal_files(of)? {
+        open.push((Arc::new(SqliteStore::open(&path, Options::default(), Arc::clone(&clock))?), roles));
+    }
+    let journals = StoresByRole::new(&open);
+    let found = stores::block_on(find_mismatches(&journals))?;
+    if found.iter().any(|mismatch| mismatch.cursor.is_some()) {
+        // First of all: messages that may have been sent must not be sent again, even if this process is killed.
+        files::write(&of.data.join(RESTORED), format!("{}\n", clock.now().to_iso()).as_bytes())?;
+        files::sync_dir(&of.data)?;
+        stores::block_on(write_cursors(&journals, &found, clock.now()))?;
+    }
+    Ok(found.into_iter().map(|mismatch| mismatch.finding).collect())
+}
+
+pub(super) fn find_mismatches(journals: &StoresByRole) -> BoxFuture<'_, Result<Vec<Mismatch>, Error>> {
+    Box::pin(async move {
+        let mut found = Vec::new();
+        let incidents = JournalName::incidents();
+        match Replica::<Incidents>::load(&*journals.incidents, &incidents).await {
+            Ok(replica) => {
+                let sources = Incidents::new(Wakeup::default()).sources(&replica.state);
+                check_cursors(journals, &incidents, &replica.cursors, &sources, &mut found).await?;
+            }
+            Err(error) => found.push(unrepairable(&incidents, error)?),
+        }
+        let notify = JournalName::notify();
+        match Replica::<Notify>::load(&*journals.notify, &notify).await {
+            Ok(replica) => {
+                check_cursors(journals, &notify, &replica.cursors, &[incidents], &mut found).await?;
+            }
+            Err(error) => found.push(unrepairable(&notify, error)?),
+        }
+        Ok(found)
+    })
+}
+
+/// A stage's own journal is unusable: no cursor can repair that.
+fn unrepairable(log: &JournalName, error: stage::Error) -> Result<Mismatch, Error> {
+    if let stage::Error::Store(error) = error {
+        return Err(error.into());
+    }
+    let remedy = match error {
+        stage::Error::Unreadable { .. } => "not repairable here: install the release that wrote it",
+        _ => "not repairable here: restore a backup of this store",
+    };
+    let finding = Finding { log: log.to_string(), problem: error.to_string(), remedy: remedy.to_owned() };
+    Ok(Mismatch { reader: log.clone(), finding, cursor: None })
+}
+
+async fn check_cursors(
+    journals: &StoresByRole,
+    reader: &JournalName,
+    cursors: &imbl::OrdMap<JournalName, Cursor>,
+    sources: &[JournalName],
+    found: &mut Vec<Mismatch>,
+) -> Result<(), Error> {
+    for source in sources {
+        let Some(cursor) = cursors.get(source) else { continue };
+        let journal = journals.of(source);
+        let extent = journal.extent(source).await?;
+        if id_before(journal, source, cursor.next).await? == Some(cursor.previous)
+            || (cursor.previous.is_nil() && (extent.first..=extent.next).contains(&cursor.next))
+        {
+            continue;
+        }
+        let read_until = last_read_at(journals.of(reader), reader, source).await?;
+        let (at, fresh) = first_entry_after(journal, source, read_until).await?;
+        let previous = id_before(journal, source, at).await?.unwrap_or(Uuid::nil());
+        let next = cursor.next;
+        let problem = if extent.first > next {
+            let lost = extent.first.0 - next.0;
+            format!("{lost} entries of {source} from {next} on were lost before they were read")
+        } else if extent.next < next {
+            let gone = next.0 - extent.next.0;
+            format!("{source} was read up to {next} and ends at {}: {gone} entries are missing", extent.next)
+        } else {
+            format!("{source} was read up to {next}, but it holds other entries")
+        };
+        let remedy = format!(
+            "continue at entry {at} of {source}: {fresh} entries were written after it was last read, at {}",
+            read_until.to_iso_millis()
+        );
+        found.push(Mismatch {
+            reader: reader.clone(),
+            finding: Finding { log: reader.to_string(), problem, remedy },
+            cursor: Some((source.clone(), Cursor { next: at, skip: 0, previous })),
+        });
+    }
+    Ok(())
+}
+
+/// Id of the entry before a slot, nil for the first slot; `None` if there is no such entry.
+async fn id_before(journal: &dyn JournalStore, log: &JournalName, at: Seq) -> Result<Option<Uuid>, Error> {
+    let Some(before) = at.0.checked_sub(1) else { return Ok(Some(Uuid::nil())) };
+    Ok(journal.entry(log, Seq(before)).await?.map(|entry| entry.id))
+}
+
+/// Time of the reader's last entry with a cursor into the source; if none is left, that of its oldest entry.
+async fn last_read_at(
+    journal: &dyn JournalStore,
+    reader: &JournalName,
+    source: &JournalName,
+) -> Result<Timestamp, Error> {
+    let mut at = journal.extent(reader).await?.first;
+    let mut read_until = None;
+    loop {
+        let ReadResult::Run { entries, .. } = journal.read(reader, at, READ_BYTES).await? else { break };
+        if entries.is_empty() {
+            break;
+        }
+        for entry in &entries {
+            let body = Body::<IgnoredAny>::decode(reader, at, entry)?;
+            let moved = body.cursors.iter().any(|(log, _)| log == source);
+            if moved || read_until.is_none() {
+                read_until = Some(entry.at);
+            }
+            at = at.next();
+        }
+    }
+    Ok(read_until.unwrap_or(Timestamp::EPOCH))
+}
+
+/// The first entry written after `read_until`, and the number of entries from there on.
+async fn first_entry_after(
+    journal: &dyn JournalStore,
+    source: &JournalName,
+    read_until: Timestamp,
+) -> Result<(Seq, u64), Error> {
+    let extent = journal.extent(source).await?;
+    let mut at = extent.first;
+    loop {
+        let ReadResult::Run { entries, .. } = journal.read(source, at, READ_BYTES).await? else { break };
+        if entries.is_empty() {
+            break;
+        }
+        for entry in &entries {
+            if entry.at > read_until {
+                return Ok((at, extent.next.0 - at.0));
+            }
+            at = at.next();
+        }
+    }
+    Ok((at, 0))
+}
+
+/// Writes the corrected cursors into the readers' own journals.
+async fn write_cursors(journals: &StoresByRole, found: &[Mismatch], now: Timestamp) -> Result<(), Error> {
+    for log in [JournalName::incidents(), JournalName::notify()] {
+        let of_log = found.iter().filter(|mismatch| mismatch.reader == log);
+        let cursors: Vec<_> = of_log.filter_map(|mismatch| mismatch.cursor.clone()).collect();
+        if cursors.is_empty() {
+            continue;
+        }
+        let journal = journals.of(&log);
+        let body = Body::<()> { cursors, dropped: Vec::new(), facts: Vec::new() }.encode();
+        let entry =
+            Entry { id: SystemIds.uuid(now), writer: SystemIds.uuid(now), at: now, format: FORMAT, body };
+        let at = journal.extent(&log).await?.next;
+        if journal.append(&log, at, entry).await? != AppendResult::Appended {
+            return Err(Error::InUse(log.as_str().into()));
+        }
+    }
+    Ok(())
+}

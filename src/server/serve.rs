@@ -1,0 +1,461 @@
+//! Runs a server, from opening its data directory to its last response.
+
+mod endpoints;
+mod forwarding;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::{Offset, SharedClock, SystemClock, within};
+use pd_base::ids::{SharedIds, SystemIds};
+use pd_channels::answers::{Callbacks, Polled};
+use pd_channels::email::Email;
+use pd_domain::channel::Channel;
+use pd_pipeline::drill::records::Records;
+use pd_pipeline::drill::run::Drills;
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::ingest::{self, Admission, CommandIntake, Deps, EventIntake, Limits, Writer};
+use pd_pipeline::notify::sender::Sender;
+use pd_pipeline::self_monitor::SelfMonitor;
+use pd_pipeline::self_monitor::rules::StoreHealth;
+use pd_pipeline::stage::{self, Handle, ProcessEnv};
+use pd_pipeline::{drill, pacer};
+use pd_store::journal;
+use pd_wire::status::{Process, ProcessReport};
+use tokio::sync::watch;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio_util::sync::CancellationToken;
+use url::Url;
+use uuid::Uuid;
+
+use super::config::Config;
+use super::listen::{self, Listener};
+use super::signals::{SignalAction, Signals};
+use super::stages::{self, StageDeps, Stages};
+use super::startup::{self, Startup};
+use super::status::StatusSources;
+use super::stores::{StoreKind, Stores};
+use super::{Error, ServeOptions, background, terminal};
+use crate::adapters::latest_state::LocalReplicas;
+use crate::drills::fault_injection::FaultInjector;
+use crate::drills::local_drill_host;
+use crate::listen::mail_listener::MailListener;
+use crate::listen::tls;
+use crate::startup::bootstrap::BootstrapResult;
+use crate::startup::data_dir::DataDir;
+use crate::startup::format_upgrade::FormatUpgrade;
+use crate::startup::{local_tokens, startup_secrets};
+use crate::status::load::Load;
+use crate::status::local_monitor_host::{self, LocalMonitorHost};
+use crate::status::peers;
+use crate::stores::append_timings::AppendTimings;
+use crate::stores::disk_space;
+
+/// How long messages that are being sent may take after the shutdown.
+const SEND_DRAIN: Duration = Duration::from_secs(45);
+/// How long the stages may take to finish their appends.
+const STAGE_DRAIN: Duration = Duration::from_secs(10);
+
+/// Serves until a signal ends it. The stages run on the runtime `stages`.
+pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle) -> Result<(), Error> {
+    let faults = FaultInjector::new(Offset::default());
+    faults.clock.set(options.clock_offset);
+    let clock: SharedClock = Arc::new(SystemClock::with_offset(faults.clock.clone()));
+    let ids: SharedIds = Arc::new(SystemIds);
+    let mut signals = Signals::new().map_err(Error::Runtime)?;
+    let data_dir = DataDir::open(&options.data, options.config.node.as_deref(), &*ids)?;
+    let certificate = options.config.tls.as_ref().map(tls::load).transpose()?.map(watch::channel);
+    // Bound first: a second server fails before it touches anything. Connections that arrive now wait in the system's
+    // queue.
+    let address = options.config.listen;
+    let listener = listen::bind(address).await.map_err(|reason| Error::Listen { address, reason })?;
+    let address = listener.local_addr().map_err(|reason| Error::Listen { address, reason })?;
+    let mail = MailListener::bind(&options.config).await?;
+    let url = listen::base_url(&options.config, address);
+
+    let shutdown = CancellationToken::new();
+    let appends = AppendTimings::new(Arc::clone(&clock), faults.latency.clone());
+    let by = (&clock, &ids);
+    let stores =
+        Stores::open(&options.config.store, &options.data, by, &appends, &shutdown, options.controls).await?;
+    let world = ProcessEnv {
+        process: ids.uuid(clock.now()),
+        clock,
+        ids,
+        doors: Arc::clone(&stores.doors),
+        incidents: Arc::clone(&stores.incidents),
+        notify: Arc::clone(&stores.notify),
+        shutdown,
+    };
+    let server =
+        Server::build(&options, data_dir, stores, world, url.clone(), appends, (stages, faults)).await?;
+    let first = server.first_start(&options).await?;
+    let mail_tls = mail.as_ref().and_then(|it| it.certificate.clone());
+    let router = server.start_endpoints(&options.config, mail)?;
+    server.start_self_monitor(&options.config)?;
+    server.start_forwarding(&options.config);
+    let (serving, publish_tls) = (server.serving.clone(), certificate.as_ref().map(|(send, _)| send.clone()));
+    let listening = tokio::spawn(
+        Listener {
+            listener,
+            router,
+            tls: certificate.map(|(_, receive)| receive),
+            connections: usize::try_from(options.config.limits.connections).unwrap_or(usize::MAX >> 4),
+            client_timeout: options.config.limits.client_timeout,
+            counts: Arc::clone(&server.sources.load.connections),
+            clock: Arc::clone(&server.world.clock),
+            shutdown: serving.clone(),
+        }
+        .run(),
+    );
+    terminal::print_line(&format!(
+        "pd {} listening on {}",
+        env!("CARGO_PKG_VERSION"),
+        url.as_str().trim_end_matches('/')
+    ));
+    let hint = || "try it in another terminal: pd status".to_owned();
+    terminal::print_line(&first.map_or_else(hint, |founded| founded.hint()));
+    loop {
+        match signals.next().await {
+            SignalAction::Shutdown => break,
+            SignalAction::Reload => {
+                if mail_tls.is_some() {
+                    tls::reload(options.config.smtp.tls.as_ref(), mail_tls.as_ref());
+                }
+                if mail_tls.is_none() || publish_tls.is_some() {
+                    tls::reload(options.config.tls.as_ref(), publish_tls.as_ref());
+                }
+            }
+        }
+    }
+    tracing::info!("draining; a second signal ends at once");
+    tokio::select! {
+        biased;
+        () = second(&mut signals) => tracing::warn!("ended at once"),
+        () = server.drain(listening) => tracing::info!("ended"),
+    }
+    Ok(())
+}
+
+async fn second(signals: &mut Signals) {
+    while signals.next().await != SignalAction::Shutdown {}
+}
+
+struct Server {
+    data_dir: Arc<DataDir>,
+    world: ProcessEnv,
+    stores: Stores,
+    url: Url,
+    incidents: Handle<Incidents>,
+    sender: Sender,
+    events: EventIntake,
+    commands: CommandIntake,
+    sources: Arc<StatusSources>,
+    /// Ends the listener.
+    serving: CancellationToken,
+    /// Ends the sending, while the stages still run.
+    sending: CancellationToken,
+    /// The tasks of the doors end when all handles to them are dropped.
+    doors: JoinSet<()>,
+    sends: JoinHandle<()>,
+    heartbeat: pacer::Reporter,
+    stages: JoinSet<Result<(), stage::Error>>,
+    /// Nothing is sent until this is set.
+    epoch: watch::Sender<Option<u32>>,
+    store_health: watch::Receiver<StoreHealth>,
+    /// By which messages can be sent.
+    channels: BTreeSet<Channel>,
+    email: Option<Arc<Email>>,
+    callbacks: Vec<Arc<dyn Callbacks>>,
+    polled: Vec<Arc<dyn Polled>>,
+    /// Why this process cannot do all its work, if it needs an operator.
+    problem: watch::Sender<Option<String>>,
+    peers: watch::Sender<Arc<Vec<ProcessReport>>>,
+    faults: FaultInjector,
+}
+
+impl Server {
+    async fn build(
+        options: &ServeOptions,
+        data_dir: DataDir,
+        stores: Stores,
+        world: ProcessEnv,
+        url: Url,
+        appends: AppendTimings,
+        (stage_threads, faults): (&tokio::runtime::Handle, FaultInjector),
+    ) -> Result<Self, Error> {
+        let config = &options.config;
+        let (serving, sending) = (CancellationToken::new(), CancellationToken::new());
+        let data_dir = Arc::new(data_dir);
+        let mut running = JoinSet::new();
+        let deps = StageDeps {
+            config,
+            data_dir: &data_dir,
+            world: &world,
+            stores: &stores,
+            url: &url,
+            threads: stage_threads,
+            faults: &faults,
+        };
+        let Stages {
+            incidents,
+            notify,
+            notify_loop,
+            wakeup,
+            sender,
+            sends,
+            epoch,
+            store_health,
+            channels,
+            email,
+            providers,
+            callbacks,
+            polled,
+        } = stages::build(&deps, &mut running).await?;
+
+        let (publish_closed, closed) = watch::channel(None);
+        let deps = Deps {
+            store: Arc::clone(&stores.doors),
+            clock: Arc::clone(&world.clock),
+            ids: Arc::clone(&world.ids),
+            process: world.process,
+            node: data_dir.node.clone(),
+            wakeup: wakeup.clone(),
+            state: incidents.state.clone(),
+            latest: Arc::new(LocalReplicas {
+                journal: Arc::clone(&stores.incidents),
+                incidents: incidents.clone(),
+                notify: notify.clone(),
+                wakeup,
+                clock: Arc::clone(&world.clock),
+            }),
+            closed: closed.clone(),
+        };
+        let door = open_door(&deps, &stores, &incidents).await;
+        let limits = if options.controls { limits(config) } else { Limits::without_controls() };
+        // Commands have limits of their own, so that events cannot block an acknowledgement.
+        let admission = || Admission::new(&limits, Arc::clone(&world.clock));
+        let of_events = admission().with_stages(Arc::clone(&deps.latest), &limits);
+        let of_commands = admission();
+        let (events, events_task) = Writer::events(deps.clone(), door, of_events.clone());
+        let (commands, commands_task) = Writer::commands(deps.clone(), door, of_commands.clone());
+        let mut doors = JoinSet::new();
+        doors.spawn(events_task);
+        doors.spawn(commands_task);
+        disk_space::watch_intake(&stores.kind, config, &world, publish_closed);
+        running.spawn_on(notify_loop.run(), stage_threads);
+        let load =
+            Load::measure(appends, of_events.clone(), Arc::clone(&world.clock), world.shutdown.clone());
+        let (work, heartbeat, job_statuses) = background::background_jobs(
+            config,
+            &world,
+            &stores,
+            &incidents,
+            &notify,
+            (&load, options.pace()),
+        );
+        running.spawn(async {
+            work.await;
+            Ok(())
+        });
+        let sends = tokio::spawn(sends.run(notify.local.clone(), sending.clone()));
+        let commands = CommandIntake::new(deps.clone(), commands, of_commands);
+        let events = EventIntake::new(deps, events, of_events, limits)
+            .storing_twice(faults.duplicate_events.subscribe());
+        let problem = watch::Sender::new(None);
+        let sources = Arc::new(StatusSources {
+            incidents: incidents.clone(),
+            notify,
+            intake_problem: closed,
+            scheduled: job_statuses,
+            load,
+            providers,
+            clock: Arc::clone(&world.clock),
+            node: data_dir.node.clone(),
+            process: world.process.to_string(),
+            started_at: world.clock.now(),
+            stores: config.store.clone(),
+            private_files: data_dir.private(&config.store),
+            kind: stores.kind.clone(),
+            problem: problem.subscribe(),
+            active_fault: faults.active.subscribe(),
+            shutdown: serving.clone(),
+        });
+        Ok(Self {
+            data_dir,
+            world,
+            stores,
+            url,
+            incidents,
+            sender,
+            events,
+            commands,
+            sources,
+            serving,
+            sending,
+            doors,
+            sends,
+            heartbeat,
+            stages: running,
+            epoch,
+            store_health,
+            channels,
+            email,
+            callbacks,
+            polled,
+            problem,
+            peers: watch::Sender::new(Arc::default()),
+            faults,
+        })
+    }
+
+    /// Sets up an empty installation; returns what was created. On clusters, whose state may take long to load, that
+    /// happens in the background.
+    async fn first_start(&self, options: &ServeOptions) -> Result<Option<BootstrapResult>, Error> {
+        let (incidents, clock) = (&self.incidents.state, &self.world.clock);
+        local_tokens::create_requested(&self.data_dir, &self.commands, incidents, clock, &self.serving);
+        if let StoreKind::Clusters(_) = &self.stores.kind {
+            self.start_on_clusters(options);
+            return Ok(None);
+        }
+        let (ids, contexts) = (&*self.world.ids, options.contexts.as_deref());
+        let first = if self.incidents.state.borrow().account.is_some() {
+            None
+        } else {
+            let by = (&self.commands, &self.incidents);
+            startup::ensure_installation(by, &self.data_dir, ids, contexts, &self.url).await?
+        };
+        let state = Arc::clone(&self.incidents.state.borrow());
+        startup_secrets::revoke_tokens(&self.data_dir, &self.commands, &state).await;
+        local_monitor_host::ensure_service(&self.commands, &state, ids, &self.world.clock).await;
+        let upgrade = FormatUpgrade {
+            data_dir: Arc::clone(&self.data_dir),
+            commands: self.commands.clone(),
+            incidents: self.incidents.state.clone(),
+            clock: Arc::clone(&self.world.clock),
+            ids: Arc::clone(&self.world.ids),
+            backup: Arc::clone(&options.backup),
+            problem: self.problem.clone(),
+        };
+        // A backup takes long; events come in and pages go out meanwhile.
+        tokio::spawn(self.serving.clone().run_until_cancelled_owned(upgrade.run(first.is_some())));
+        Ok(first)
+    }
+
+    fn start_on_clusters(&self, options: &ServeOptions) {
+        let startup = Startup {
+            data_dir: Arc::clone(&self.data_dir),
+            world: self.world.clone(),
+            incidents: self.incidents.clone(),
+            commands: self.commands.clone(),
+            contexts: options.contexts.clone(),
+            url: self.url.clone(),
+            epoch: self.epoch.clone(),
+            problem: self.problem.clone(),
+        };
+        tokio::spawn(self.serving.clone().run_until_cancelled_owned(startup.run()));
+    }
+
+    /// The status of this process, kept up to date, for itself and for the other processes.
+    fn publish_status(&self) -> watch::Receiver<Arc<Process>> {
+        let (publish, process) = watch::channel(Arc::new(self.sources.process_status()));
+        tokio::spawn(Arc::clone(&self.sources).run(publish));
+        if let StoreKind::Clusters(clusters) = &self.stores.kind
+            && let Some(doors) = clusters.iter().find(|cluster| cluster.uses.contains(&"doors"))
+        {
+            let (clock, shutdown) = (Arc::clone(&self.world.clock), self.world.shutdown.clone());
+            let (doors, process) = (doors.clone(), process.clone());
+            tokio::spawn(peers::exchange_status(doors, process, self.peers.clone(), clock, shutdown));
+        }
+        process
+    }
+
+    /// Starts self-monitoring, until the shutdown.
+    fn start_self_monitor(&self, config: &Config) -> Result<(), Error> {
+        let host = LocalMonitorHost::new(
+            config.watch.clone(),
+            self.email.clone(),
+            Arc::clone(&self.sources),
+            Arc::clone(self.sender.metrics()),
+            self.events.clone(),
+            self.store_health.clone(),
+        )?;
+        let monitor = SelfMonitor {
+            host: Arc::new(host),
+            clock: Arc::clone(&self.world.clock),
+            ids: Arc::clone(&self.world.ids),
+            settings: local_monitor_host::settings(&config.watch, &self.data_dir.node),
+            reporter: self.heartbeat.clone(),
+            shutdown: self.serving.clone(),
+        };
+        tokio::spawn(monitor.run());
+        Ok(())
+    }
+
+    /// Starts the task that runs drills, until the shutdown.
+    fn start_drills(&self) -> Drills {
+        let host = local_drill_host::LocalDrillHost {
+            sources: Arc::clone(&self.sources),
+            faults: self.faults.clone(),
+            events: self.events.clone(),
+            commands: self.commands.clone(),
+            keyring: Arc::clone(&self.data_dir.keyring),
+            ids: Arc::clone(&self.world.ids),
+            channels: self.channels.clone(),
+            peers: self.peers.subscribe(),
+        };
+        let (drills, task) = drill::run::drills(drill::run::Deps {
+            host: Arc::new(host),
+            clock: Arc::clone(&self.world.clock),
+            ids: Arc::clone(&self.world.ids),
+            node: self.data_dir.node.clone(),
+            records: Records::at(&self.data_dir.at("drills.json")),
+            shutdown: self.serving.clone(),
+        });
+        tokio::spawn(task.run());
+        drills
+    }
+
+    /// Lets running work finish, in the order of the pipeline.
+    async fn drain(mut self, listening: JoinHandle<()>) {
+        self.serving.cancel();
+        // The listener bounds its own drain.
+        let _ = listening.await;
+        drop((self.events, self.commands));
+        let clock = Arc::clone(&self.world.clock);
+        let doors = async { while self.doors.join_next().await.is_some() {} };
+        if within(&*clock, STAGE_DRAIN, doors).await.is_none() {
+            tracing::warn!("the store did not take all received events; their senders got an error");
+        }
+        self.sending.cancel();
+        if within(&*clock, SEND_DRAIN, self.sends).await.is_none() {
+            tracing::warn!("some messages were still being sent; the next start records their outcome");
+        }
+        self.world.shutdown.cancel();
+        let stages = async { while self.stages.join_next().await.is_some() {} };
+        if within(&*clock, STAGE_DRAIN, stages).await.is_none() {
+            tracing::warn!("a stage did not end in time; it resumes at the next start");
+        }
+    }
+}
+
+/// Opens this process's door. If the store rejects that (its disk is full, say), the process still answers reads, and
+/// opens the door when something comes in.
+async fn open_door(deps: &Deps, stores: &Stores, incidents: &Handle<Incidents>) -> Option<Uuid> {
+    let open = async {
+        let door = ingest::register(deps).await?;
+        if matches!(stores.kind, StoreKind::Files(_)) {
+            let state = incidents.state.borrow().clone();
+            // The directory's lock proves that nobody else uses this store: earlier doors can be closed.
+            ingest::close_others(&*stores.doors, &state, door).await?;
+        }
+        Ok::<_, journal::Error>(door)
+    };
+    open.await.inspect_err(|error| tracing::warn!(%error, "cannot open a door yet")).ok()
+}
+
+fn limits(config: &Config) -> Limits {
+    let waiting_bytes = usize::try_from(config.limits.waiting_bytes).unwrap_or(usize::MAX);
+    Limits { waiting_bytes, ..Limits::default() }
+}

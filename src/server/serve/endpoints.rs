@@ -1,0 +1,98 @@
+//! Constructs what a server answers with: the endpoints for senders, REST, and SMTP.
+
+use std::sync::Arc;
+
+use axum::Router;
+use pd_channels::twilio::incoming::Calls;
+use pd_pipeline::door::RawEvents;
+use pd_pipeline::ingest;
+use pd_senders::inbound::{self, Inbound};
+
+use super::Server;
+use crate::Error;
+use crate::adapters::mail_relays::MailRelays;
+use crate::adapters::{self, message_previews};
+use crate::config::Config;
+use crate::listen::mail_listener::MailListener;
+use crate::listen::{loading_gate, request_limits};
+use crate::status::metrics;
+use crate::stores::StoreKind;
+
+impl Server {
+    pub(super) fn start_endpoints(
+        &self,
+        config: &Config,
+        mail: Option<MailListener>,
+    ) -> Result<Router, Error> {
+        let doors = match &self.stores.kind {
+            StoreKind::Files(doors) => Some(Arc::clone(doors)),
+            StoreKind::Clusters(_) => None,
+        };
+        let whole = RawEvents::new(Arc::clone(&self.stores.doors), Arc::clone(&self.stores.archive));
+        let (streams, joins) = pd_api::stream::subscribe_queue();
+        let inbound = self.inbound(config, whole.clone())?;
+        let doors_for_events = ingest::router(self.events.clone()).merge(inbound.router());
+        let deps = pd_api::deps::Deps {
+            incidents: self.incidents.state.clone(),
+            notify: self.sources.notify.state.clone(),
+            state_reader: Arc::new(adapters::IncidentStateReader(self.incidents.replica.clone())),
+            subscriptions: streams,
+            archive: Arc::clone(&self.stores.archive),
+            events: Arc::new(adapters::RawEventSource(whole)),
+            commands: Arc::new(adapters::CommandSubmitter(self.commands.clone())),
+            senders: inbound.clone(),
+            event_routes: doors_for_events.clone(),
+            keyring: Arc::clone(&self.data_dir.keyring),
+            ids: Arc::clone(&self.world.ids),
+            clock: Arc::clone(&self.world.clock),
+            settings: pd_api::deps::Settings {
+                public_url: config.public_url.clone(),
+                html_origin: config.html_origin.clone(),
+                tls: config.tls.is_some(),
+                requests_per_minute: config.limits.requests_per_minute,
+                streams_max: usize::try_from(config.limits.streams).unwrap_or(usize::MAX),
+                on_call_contacts: config.on_call_contacts,
+                channels: self.channels.clone(),
+                senders: self.sources.providers.senders.clone(),
+            },
+            process: self.publish_status(),
+            peers: self.peers.subscribe(),
+            drills: Arc::new(adapters::DrillService(self.start_drills())),
+            mail_relays: Arc::new(MailRelays::new(self.email.clone(), Arc::clone(&self.world.clock))),
+            previews: message_previews::create(config, &self.data_dir, &self.stores, &self.world, &self.url),
+            callbacks: self.callbacks.clone(),
+            metrics: metrics::renderer(
+                Arc::clone(&self.sources),
+                Arc::clone(self.sender.metrics()),
+                move || doors.as_ref().map(|doors| doors.commits()),
+            ),
+        };
+        if let Some(mail) = mail {
+            mail.start(config, inbound, Arc::new(deps.clone()), self.serving.clone());
+        }
+        tokio::spawn(pd_api::stream::Hub::new(deps.clone(), joins).run(self.serving.clone()));
+        let polling = pd_api::answers::poll(deps.clone(), self.polled.clone());
+        tokio::spawn(self.serving.clone().run_until_cancelled_owned(polling));
+        let rest = loading_gate::once_loaded(pd_api::router(deps), self.incidents.status.clone());
+        let ids = Arc::clone(&self.world.ids);
+        let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);
+        Ok(pd_api::normalize_paths(doors_for_events.fallback_service(rest)))
+    }
+
+    fn inbound(&self, config: &Config, events: RawEvents) -> Result<Arc<Inbound>, Error> {
+        let email = config.deliver.email.as_ref();
+        Ok(Inbound::new(inbound::Deps {
+            intake: self.events.clone(),
+            events,
+            keyring: Arc::clone(&self.data_dir.keyring),
+            clock: Arc::clone(&self.world.clock),
+            ids: Arc::clone(&self.world.ids),
+            public_url: config.public_url.as_ref().unwrap_or(&self.url).clone(),
+            calls: config.deliver.twilio.as_ref().map(Calls::new).transpose().map_err(Error::Calls)?,
+            sns_url: config.sns_url.clone(),
+            mail_domain: email.map(|it| it.from.email.domain().to_owned()),
+            reply_to: email.and_then(|it| it.reply_to.clone()),
+            mails_per_minute: config.smtp.mails_per_minute,
+        }))
+    }
+}

@@ -1,0 +1,34 @@
+//! Starts the task that sends the events of forwards.
+
+use std::sync::Arc;
+
+use pd_channels::forward::Forwarder;
+use pd_channels::forwarding::Forwarding;
+use pd_pipeline::door::RawEvents;
+
+use super::Server;
+use crate::config::Config;
+
+impl Server {
+    pub(super) fn start_forwarding(&self, config: &Config) {
+        let (mut state, commands, settings) =
+            (self.incidents.state.clone(), self.commands.clone(), config.deliver.webhook.clone());
+        let (clock, ids) = (Arc::clone(&self.world.clock), Arc::clone(&self.world.ids));
+        let (keyring, node) = (Arc::clone(&self.data_dir.keyring), self.data_dir.node.as_str().into());
+        let events = RawEvents::new(Arc::clone(&self.stores.doors), Arc::clone(&self.stores.archive));
+        tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
+            // Most installations have none, and need neither its client nor its timer.
+            if state.wait_for(|state| !state.forwards.is_empty()).await.is_err() {
+                return;
+            }
+            let installation: String =
+                keyring.fingerprint("forward").chars().filter(char::is_ascii_alphanumeric).take(12).collect();
+            match Forwarder::new(settings, &installation, Arc::clone(&clock)) {
+                Ok(forwarder) => {
+                    Forwarding { state, commands, events, forwarder, keyring, node, clock, ids }.run().await
+                }
+                Err(error) => tracing::error!(%error, "this process cannot forward events"),
+            }
+        }));
+    }
+}

@@ -1,0 +1,153 @@
+//! The first start: creates a user, a service, an escalation policy, a token, and the client's context.
+
+use std::path::Path;
+
+use jiff::tz::TimeZone;
+use pd_base::ids::Ids;
+use pd_base::zone::Zone;
+use pd_client::Secret;
+use pd_client::contexts::{self, Context, Contexts, TokenSource};
+use pd_domain::command::{Actor, Bootstrap, CommandResult, NewUser, Operation};
+use pd_domain::id::IdKey;
+use pd_domain::service::RoutingKey;
+use pd_domain::user::{CONSOLE_ADDRESS, Role};
+use pd_pipeline::ingest::{CommandIntake, SubmitError};
+use pd_pipeline::keyring::Keyring;
+use url::Url;
+
+/// Why the installation could not be set up.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("cannot write a context for the command line: {0}")]
+    Context(#[from] contexts::Error),
+    #[error("cannot write a context for the command line: there is no home directory; set HOME or PD_CONFIG")]
+    NoHome,
+    #[error("cannot create the first user, service and token: {0}")]
+    Submit(#[from] SubmitError),
+    #[error("cannot create the first user, service and token: {0}")]
+    Rejected(String),
+    #[error(transparent)]
+    Key(#[from] pd_pipeline::keyring::Error),
+}
+
+/// The result of a first start.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct BootstrapResult {
+    /// The name of the context that was created.
+    pub(crate) context: String,
+    /// Whether it is the current context.
+    pub(crate) is_current: bool,
+}
+
+impl BootstrapResult {
+    /// What to print on the terminal.
+    pub(crate) fn hint(&self) -> String {
+        let name = &self.context;
+        let said =
+            format!("first start: created a user, a service and a token; they are in the context `{name}`");
+        if self.is_current {
+            return format!("{said}\ntry it in another terminal: pd trigger \"hello\"");
+        }
+        format!(
+            "{said}; another context stays the current one\n\
+             try it in another terminal: pd trigger \"hello\" --context {name}; `pd context use {name}` makes it the current one"
+        )
+    }
+}
+
+/// Creates everything that a new installation needs. The context is written first: a token that nobody knows is
+/// useless.
+pub(crate) async fn create_installation(
+    commands: &CommandIntake,
+    keyring: &Keyring,
+    ids: &dyn Ids,
+    contexts: Option<&Path>,
+    url: &Url,
+) -> Result<BootstrapResult, Error> {
+    let token = pd_api::configuration::tokens::random_token(ids);
+    let routing_key = RoutingKey::from_random(ids.key());
+    let before = Contexts::load(contexts.ok_or(Error::NoHome)?)?;
+    let mut contexts = before.clone();
+    let name = write_context(&mut contexts, url, &token, routing_key)?;
+
+    let user =
+        std::env::var("USER").ok().filter(|user| !user.trim().is_empty()).unwrap_or("admin".to_owned());
+    let user_key = keyring.new_user_key(ids);
+    let founding = Bootstrap {
+        id_key: IdKey([ids.random(), ids.random()]),
+        console: keyring.seal(&user_key, CONSOLE_ADDRESS, ids)?,
+        user: NewUser {
+            email: keyring.seal(&user_key, &format!("{user}@localhost"), ids)?,
+            key: user_key,
+            name: user.as_str().into(),
+            role: Role::Owner,
+            time_zone: local_time_zone().into(),
+            job_title: None,
+            description: None,
+            color: None,
+        },
+        routing_key,
+        token_sha256: pd_api::sha256_hex(&token).into(),
+    };
+    match commands.submit(Actor::SERVER, None, Operation::Bootstrap(Box::new(founding))).await? {
+        CommandResult::Done(_) => {
+            Ok(BootstrapResult { is_current: contexts.current() == Some(name.as_str()), context: name })
+        }
+        CommandResult::Rejected(rejection) => {
+            restore_context(&mut contexts, &name, &before)?;
+            Err(Error::Rejected(rejection.to_string()))
+        }
+    }
+}
+
+/// This machine's time zone: whoever sets up an installation is most likely there.
+fn local_time_zone() -> String {
+    let zone = TimeZone::system().iana_name().and_then(Zone::named).filter(|zone| !zone.is_utc());
+    zone.map_or_else(|| "UTC".to_owned(), |zone| zone.name().to_owned())
+}
+
+/// Another start has succeeded, perhaps one that was interrupted right after its request: this token is useless, and
+/// the context that was there before may have the valid one.
+fn restore_context(contexts: &mut Contexts, name: &str, before: &Contexts) -> Result<(), Error> {
+    match before.get(name) {
+        Ok(context) => contexts.add(context.clone(), true)?,
+        Err(_) => contexts.remove(name)?,
+    }
+    if let Some(current) = before.current() {
+        contexts.set_current(current)?;
+    }
+    Ok(())
+}
+
+/// Adds a context called `local`, or, if another server has that name already, `local-2`, and so on. The current
+/// context stays the current one.
+fn write_context(
+    contexts: &mut Contexts,
+    url: &Url,
+    token: &str,
+    routing_key: RoutingKey,
+) -> Result<String, Error> {
+    let mut name = "local".to_owned();
+    for n in 2.. {
+        // One with this server's own address belongs to an installation that was deleted.
+        match contexts.get(&name) {
+            Ok(context) if !context.urls.contains(url) => name = format!("local-{n}"),
+            Ok(_) | Err(_) => break,
+        }
+    }
+    let context = Context {
+        name: name.clone(),
+        urls: vec![url.clone()],
+        token: Some(TokenSource::Inline(Secret::new(token))),
+        routing_key: Some(Secret::new(routing_key.as_str())),
+        from: None,
+        server: None,
+        read_only: false,
+        accent: None,
+    };
+    contexts.add(context, true)?;
+    if contexts.current().is_none() {
+        contexts.set_current(&name)?;
+    }
+    Ok(name)
+}

@@ -1,0 +1,164 @@
+//! The data directory: its lock, its layout, the node's name, and the key file.
+
+use std::fs::{self, DirBuilder, File};
+use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use pd_base::config::Stores;
+use pd_base::disk;
+use pd_base::ids::Ids;
+use pd_base::lockfile::{LockError, Lockfile};
+use pd_pipeline::keyring::{self, Keyring};
+
+use super::file_permissions::PrivateFiles;
+
+/// Version of the layout that this release creates and reads.
+const LAYOUT: u32 = 1;
+
+/// Why the data directory cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("cannot use {}: {reason}", path.display())]
+    File { path: PathBuf, reason: io::Error },
+    #[error("the data directory {} is in use by another process{}", path.display(), holder.as_ref().map_or(String::new(), |pid| format!(" ({pid})")))]
+    InUse {
+        path: PathBuf,
+        /// The other process's id.
+        holder: Option<u32>,
+    },
+    /// A newer release has created it.
+    #[error("the data directory {} has the layout {found}, and this release supports only {LAYOUT}", path.display())]
+    Layout { path: PathBuf, found: String },
+    #[error(transparent)]
+    Key(#[from] keyring::Error),
+    #[error("the data directory {} has a store but no key file: put the installation's `key` back", .0.display())]
+    KeyMissing(PathBuf),
+}
+
+/// An open data directory, locked until this is dropped.
+#[derive(Debug)]
+pub(crate) struct DataDir {
+    path: PathBuf,
+    /// From the configuration, or generated at the first start.
+    pub(crate) node: String,
+    pub(crate) keyring: Arc<Keyring>,
+    _lock: Lockfile,
+}
+
+impl DataDir {
+    /// Creates the directory if necessary.
+    pub(crate) fn open(path: &Path, node: Option<&str>, ids: &dyn Ids) -> Result<Self, Error> {
+        let at = |file: &str| path.join(file);
+        if !path.exists() {
+            let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
+            made.map_err(|reason| Error::File { path: path.to_owned(), reason })?;
+        }
+        let lock = lock(path)?;
+        let layout = read(&at("layout"))?;
+        match layout.as_deref() {
+            None => write(&at("layout"), &LAYOUT.to_string())?,
+            Some(found) if found.parse() == Ok(LAYOUT) => {}
+            Some(found) => {
+                return Err(Error::Layout { path: path.to_owned(), found: found.to_owned() });
+            }
+        }
+        let key = at("key");
+        let keyring = match (key.exists(), layout) {
+            (true, _) => Keyring::load(&key)?,
+            (false, None) => Keyring::create(&key, ids)?,
+            (false, Some(_)) if at("pd.db").exists() => return Err(Error::KeyMissing(path.to_owned())),
+            (false, Some(_)) => Keyring::create(&key, ids)?,
+        };
+        let node = match (node, read(&at("node"))?) {
+            (Some(given), _) => given.to_owned(),
+            (None, Some(known)) => known,
+            (None, None) => {
+                let name = host_name();
+                write(&at("node"), &name)?;
+                name
+            }
+        };
+        Ok(Self { path: path.to_owned(), node, keyring: Arc::new(keyring), _lock: lock })
+    }
+
+    /// Makes created and removed entries durable.
+    pub(crate) fn sync(&self) -> io::Result<()> {
+        File::open(&self.path)?.sync_all()
+    }
+
+    /// The installation's files that others should not be able to read.
+    pub(crate) fn private(&self, stores: &Stores) -> PrivateFiles {
+        PrivateFiles::of(&self.path, stores)
+    }
+
+    pub(crate) fn at(&self, name: impl AsRef<Path>) -> PathBuf {
+        self.path.join(name)
+    }
+}
+
+fn lock(folder: &Path) -> Result<Lockfile, Error> {
+    let path = folder.join("lock");
+    Lockfile::acquire(&path).map_err(|refused| match refused {
+        LockError::Held(holder) => Error::InUse { path: folder.to_owned(), holder },
+        LockError::Io(reason) => Error::File { path, reason },
+    })
+}
+
+/// The first line of a small file; `None` if it is missing or empty.
+fn read(path: &Path) -> Result<Option<String>, Error> {
+    match fs::read_to_string(path) {
+        Ok(text) => Ok(text.lines().next().map(str::trim).filter(|line| !line.is_empty()).map(str::to_owned)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(reason) => Err(Error::File { path: path.to_owned(), reason }),
+    }
+}
+
+fn write(path: &Path, line: &str) -> Result<(), Error> {
+    disk::replace(path, format!("{line}\n").as_bytes())
+        .map_err(|reason| Error::File { path: path.to_owned(), reason })
+}
+
+fn host_name() -> String {
+    let uname = rustix::system::uname();
+    let name = uname.nodename().to_string_lossy().into_owned();
+    let clean: String =
+        name.chars().filter(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.')).take(63).collect();
+    if clean.is_empty() { "pd".to_owned() } else { clean }
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use pd_base::ids::SystemIds;
+
+    use super::*;
+
+    #[test]
+    fn a_folder_is_made_once_and_used_by_one() {
+        let parent = tempfile::tempdir().unwrap();
+        let path = parent.path().join("a/b");
+        let open = || DataDir::open(&path, None, &SystemIds);
+        let first = open().unwrap();
+        let node = first.node.clone();
+        let busy = open().unwrap_err();
+        assert_eq!(
+            busy.to_string(),
+            format!(
+                "the data directory {} is in use by another process ({})",
+                path.display(),
+                std::process::id()
+            )
+        );
+        drop(first);
+        assert_eq!(open().unwrap().node, node);
+        assert_eq!(DataDir::open(&path, Some("db-1"), &SystemIds).unwrap().node, "db-1");
+
+        fs::write(path.join("pd.db"), "").unwrap();
+        fs::remove_file(path.join("key")).unwrap();
+        assert!(matches!(open(), Err(Error::KeyMissing(_))));
+        fs::write(path.join("layout"), "2").unwrap();
+        assert!(matches!(open(), Err(Error::Layout { .. })));
+    }
+}

@@ -1,0 +1,70 @@
+//! Raises the limit of open files, and reserves some for stores and pages.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use crate::config::DEFAULT_CONNECTIONS;
+
+/// Reserved for everything but clients' connections: 50 for the stores, up to 150 for messages that are being sent, the
+/// nodes of a cluster, and 64 for connections that are being refused or closed.
+const KEPT: u64 = 512;
+/// With a low limit, half of the files are reserved, or this many if that is more.
+const KEPT_MIN: u64 = 160;
+/// Minimum number of connections, however low the limit is.
+const CONNECTIONS_MIN: u64 = 16;
+
+/// With the default setting, it is a warning only if fewer connections than this fit.
+const PLENTY: u64 = 4096;
+
+/// Raises the limit of open files as far as possible; returns how many connections fit.
+pub(crate) fn connections_max(wanted: u64) -> u64 {
+    let files = raise_limit();
+    let fit = connections(wanted, files);
+    if let Some(files) = files.filter(|_| fit < wanted) {
+        let message = format!(
+            "accepting at most {fit} connections, not {wanted}: this process may open {files} files, and reserves some for its \
+             stores and for pages; raise the limit (`ulimit -Hn`, LimitNOFILE= of a unit), or set [limits] connections = {fit}"
+        );
+        let expected = wanted == DEFAULT_CONNECTIONS && fit >= PLENTY;
+        if expected { tracing::debug!("{message}") } else { tracing::warn!("{message}") }
+    }
+    fit
+}
+
+/// `None`: there is no limit.
+fn raise_limit() -> Option<u64> {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    match setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+        Ok(()) => maximum,
+        Err(error) => {
+            tracing::debug!(%error, "cannot raise the limit of open files");
+            current
+        }
+    }
+}
+
+/// As many connections as are configured, if that leaves enough files for the rest.
+fn connections(wanted: u64, files: Option<u64>) -> u64 {
+    let left = |files: u64| files.saturating_sub(KEPT.min(KEPT_MIN.max(files / 2)));
+    wanted.min(files.map_or(u64::MAX, left).max(CONNECTIONS_MIN))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_are_left_for_stores_and_pages() {
+        for (wanted, files, expected) in [
+            (20_000, None, 20_000),
+            (20_000, Some(1 << 20), 20_000),
+            (20_000, Some(20_000), 19_488),
+            (50, Some(1024), 50),
+            (1024, Some(1024), 512),
+            (5_000, Some(200), 40),
+            (20_000, Some(100), 16),
+            (1, Some(0), 1),
+        ] {
+            assert_eq!(connections(wanted, files), expected, "{wanted} of {files:?}");
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Startup on a cluster: sets up the installation if there is none, checks the key file, and allows sending. The doors
+//! may accept events meanwhile.
+
+pub(crate) mod bootstrap;
+pub(crate) mod data_dir;
+pub(crate) mod epoch;
+pub(crate) mod file_limit;
+pub(crate) mod file_permissions;
+pub(crate) mod format_upgrade;
+pub(crate) mod local_tokens;
+pub(crate) mod startup_secrets;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use pd_base::ids::Ids;
+use pd_domain::incidents::state::State;
+use pd_domain::user::User;
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::ingest::CommandIntake;
+use pd_pipeline::keyring;
+use pd_pipeline::stage::{Handle, ProcessEnv};
+use tokio::sync::watch;
+use url::Url;
+
+use super::terminal;
+use crate::startup::data_dir::DataDir;
+use crate::status::local_monitor_host;
+
+pub(super) struct Startup {
+    pub(super) data_dir: Arc<DataDir>,
+    pub(super) world: ProcessEnv,
+    pub(super) incidents: Handle<Incidents>,
+    pub(super) commands: CommandIntake,
+    pub(super) contexts: Option<PathBuf>,
+    pub(super) url: Url,
+    /// Nothing is sent until this is set.
+    pub(super) epoch: watch::Sender<Option<u32>>,
+    /// Why this process sends nothing, for its status.
+    pub(super) problem: watch::Sender<Option<String>>,
+}
+
+impl Startup {
+    /// Waits for the state to be loaded. Returns when sending may begin, or when an operator must act.
+    pub(super) async fn run(self) {
+        let mut status = self.incidents.status.clone();
+        if status.wait_for(|status| !status.loading).await.is_err() {
+            return;
+        }
+        if self.incidents.state.borrow().account.is_none() && !self.ensure_installed().await {
+            return;
+        }
+        let state = Arc::clone(&self.incidents.state.borrow());
+        if !has_matching_keys(&self.data_dir, &state) {
+            let key = self.data_dir.at("key");
+            return self.report_problem(format!(
+                "the key file {} does not open what this installation has sealed: copy the `key` file of a working node, \
+                 and start again; until then, this process accepts events and sends nothing",
+                key.display()
+            ));
+        }
+        local_monitor_host::ensure_service(&self.commands, &state, &*self.world.ids, &self.world.clock).await;
+        match epoch::epoch(&self.data_dir, &self.world, &self.incidents).await {
+            Ok(epoch) => {
+                self.epoch.send_replace(Some(epoch));
+            }
+            Err(error) => {
+                return self.report_problem(format!(
+                    "{error}; until then, this process accepts events and sends nothing"
+                ));
+            }
+        }
+        startup_secrets::reseal_user_keys(
+            &self.data_dir,
+            &self.commands,
+            &self.incidents.state,
+            &*self.world.ids,
+        )
+        .await;
+    }
+
+    /// Sets up the installation; `false`: an operator must act. Of several processes that try at once, one succeeds.
+    async fn ensure_installed(&self) -> bool {
+        let (contexts, by) = (self.contexts.as_deref(), (&self.commands, &self.incidents));
+        match ensure_installation(by, &self.data_dir, &*self.world.ids, contexts, &self.url).await {
+            Ok(None) => {}
+            Ok(Some(founded)) => terminal::print_line(&format!(
+                "{}\nthe other nodes need a copy of {}",
+                founded.hint(),
+                self.data_dir.at("key").display()
+            )),
+            Err(error) => {
+                self.report_problem(format!("this installation is empty, and cannot be set up: {error}"));
+                return false;
+            }
+        }
+        wait_until_installed(&self.incidents).await
+    }
+
+    fn report_problem(&self, problem: String) {
+        tracing::error!(problem);
+        self.problem.send_replace(Some(problem));
+    }
+}
+
+/// Sets up an installation, and returns what was created. `None`: another process has done so, or an earlier start that
+/// was interrupted before the state showed it.
+pub(super) async fn ensure_installation(
+    (commands, incidents): (&CommandIntake, &Handle<Incidents>),
+    data_dir: &DataDir,
+    ids: &dyn Ids,
+    contexts: Option<&Path>,
+    url: &Url,
+) -> Result<Option<bootstrap::BootstrapResult>, bootstrap::Error> {
+    match bootstrap::create_installation(commands, &data_dir.keyring, ids, contexts, url).await {
+        Ok(founded) => Ok(Some(founded)),
+        Err(bootstrap::Error::Rejected(_)) if wait_until_installed(incidents).await => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Waits until the state shows the installation; `false`: the stage has ended.
+async fn wait_until_installed(incidents: &Handle<Incidents>) -> bool {
+    incidents.state.clone().wait_for(|state| state.account.is_some()).await.is_ok()
+}
+
+/// Whether this node has the keys that all users' data are sealed with. There are two while a key is replaced.
+fn has_matching_keys(data_dir: &DataDir, state: &State) -> bool {
+    let is_strange = |user: &Arc<User>| {
+        matches!(data_dir.keyring.open(&user.key, &user.email), Err(keyring::Error::OtherKey { .. }))
+    };
+    !state.users.values().any(is_strange)
+}

@@ -1,0 +1,93 @@
+//! The services that `pd` creates for itself, and the events that it sends to them through its own door.
+
+use std::sync::Arc;
+
+use pd_base::ids::Ids;
+use pd_base::kind::EVENTS_V2;
+use pd_domain::command::{Actor, CommandOutput, CommandResult, NewIntegration, Operation};
+use pd_domain::id::{ObjectId, ServiceId};
+use pd_domain::incidents::state::State;
+use pd_domain::service::{Integration, RoutingKey, Service};
+use pd_pipeline::ingest::{CommandIntake, EventIntake, IncomingEvent, RejectReason};
+use serde_json::{Value, json};
+
+pub(crate) struct Trigger<'a> {
+    pub(crate) summary: &'a str,
+    pub(crate) node: &'a str,
+    pub(crate) severity: &'static str,
+    pub(crate) class: &'static str,
+}
+
+/// Submits a command of `pd` itself.
+pub(crate) async fn submit(commands: &CommandIntake, operation: Operation) -> Result<CommandOutput, String> {
+    match commands.submit(Actor::SERVER, None, operation).await {
+        Ok(CommandResult::Done(done)) => Ok(done),
+        Ok(CommandResult::Rejected(rejection)) => Err(rejection.to_string()),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+/// Submits a command of `pd` itself that creates an object; returns its id.
+pub(crate) async fn create(commands: &CommandIntake, operation: Operation) -> Result<ObjectId, String> {
+    match submit(commands, operation).await? {
+        CommandOutput::Object(id) => Ok(id),
+        other => Err(format!("unexpected: {other:?}")),
+    }
+}
+
+pub(crate) fn find_service<'a>(state: &'a State, name: &str) -> Option<&'a Arc<Service>> {
+    state.services.values().find(|service| &*service.name == name)
+}
+
+/// The first integration of the service with this name.
+pub(crate) fn find_integration<'a>(state: &'a State, service_name: &str) -> Option<&'a Integration> {
+    find_service(state, service_name)?.integrations.first()
+}
+
+/// Adds an integration with a new routing key to a service.
+pub(crate) async fn add_integration(
+    commands: &CommandIntake,
+    ids: &dyn Ids,
+    service: ServiceId,
+    name: &str,
+) -> Result<(), String> {
+    let integration = NewIntegration {
+        name: name.into(),
+        kind: EVENTS_V2.into(),
+        routing_key: RoutingKey::from_random(ids.key()),
+        vendor: None,
+        setup: Default::default(),
+    };
+    submit(commands, Operation::CreateIntegration { service, integration: Box::new(integration) })
+        .await
+        .map(drop)
+}
+
+/// Sends an event through this process's own door; without `trigger` it resolves the key.
+pub(crate) async fn send_event(
+    events: &EventIntake,
+    routing_key: RoutingKey,
+    dedup_key: &str,
+    trigger: Option<&Trigger<'_>>,
+) -> Result<(), String> {
+    let body = event(routing_key, dedup_key, trigger).to_string().into();
+    match events
+        .accept(&IncomingEvent { body, routing_key: None, charset: None, idempotency_key: None })
+        .await
+    {
+        Ok(_) => Ok(()),
+        Err(RejectReason::Later(refused)) => Err(refused.to_string()),
+        Err(RejectReason::Invalid(invalid)) => Err(format!("{invalid:?}")),
+    }
+}
+
+fn event(routing_key: RoutingKey, dedup_key: &str, trigger: Option<&Trigger<'_>>) -> Value {
+    let action = if trigger.is_some() { "trigger" } else { "resolve" };
+    let mut event = json!({ "routing_key": routing_key, "event_action": action, "dedup_key": dedup_key });
+    if let Some(Trigger { summary, node, severity, class }) = trigger {
+        event["payload"] = json!({
+            "summary": summary, "source": node, "severity": severity, "component": "pd", "class": class,
+        });
+    }
+    event
+}

@@ -1,0 +1,77 @@
+//! Measures the load of the process: what waits at its door, what appends take, and how late tasks run.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::SharedClock;
+use pd_pipeline::ingest::Admission;
+use pd_pipeline::overload::Pressure;
+use pd_pipeline::overload::pace::Foreground;
+use pd_wire::status;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::listen::ConnectionCounts;
+use crate::stores::append_timings::AppendTimings;
+
+/// Interval of the loop that measures its own delay.
+const EVERY: Duration = Duration::from_millis(250);
+
+#[derive(Clone)]
+pub(crate) struct Load {
+    pub(crate) appends: AppendTimings,
+    /// Of events.
+    pub(crate) admission: Admission,
+    pub(crate) connections: Arc<ConnectionCounts>,
+    lag: watch::Receiver<Duration>,
+}
+
+impl Load {
+    /// Measures until the shutdown.
+    pub(crate) fn measure(
+        appends: AppendTimings,
+        admission: Admission,
+        clock: SharedClock,
+        shutdown: CancellationToken,
+    ) -> Self {
+        let (publish, lag) = watch::channel(Duration::ZERO);
+        tokio::spawn(async move {
+            while !shutdown.is_cancelled() {
+                let began = clock.monotonic();
+                clock.sleep(EVERY).await;
+                let late = clock.monotonic().saturating_sub(began + EVERY);
+                publish.send_replace(late);
+            }
+        });
+        Self { appends, admission, connections: Arc::default(), lag }
+    }
+
+    pub(crate) fn pressure(&self) -> Pressure {
+        self.admission.pressure(*self.lag.borrow())
+    }
+
+    /// What scheduled work yields to.
+    pub(crate) fn foreground(&self) -> Foreground {
+        let (recent, usual) = self.appends.slowest();
+        Foreground { recent, usual, failing: self.appends.failing().is_some(), pressure: self.pressure() }
+    }
+
+    pub(crate) fn status(&self) -> status::Load {
+        let gauge = self.admission.gauge();
+        let (recent, usual) = self.appends.slowest();
+        status::Load {
+            pressure: self.pressure().name().to_owned(),
+            waiting: gauge.waiting as u64,
+            waiting_max: gauge.waiting_max as u64,
+            waiting_bytes: gauge.waiting_bytes as u64,
+            waiting_bytes_max: gauge.waiting_bytes_max as u64,
+            undone: gauge.undone as u64,
+            undone_max: gauge.undone_max as u64,
+            per_second: gauge.per_second,
+            refused: gauge.refused,
+            dropped: gauge.dropped,
+            append_seconds: recent.map(|took| took.as_secs_f64()),
+            usual_append_seconds: usual.map(|took| took.as_secs_f64()),
+        }
+    }
+}

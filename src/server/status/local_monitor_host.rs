@@ -1,0 +1,249 @@
+//! Self-monitoring of this process: reads its health, and sends events through its own door, and outage alerts without
+//! it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use pd_base::clock::{SharedClock, within};
+use pd_base::ids::Ids;
+use pd_base::time::Timestamp;
+use pd_channels::email::{Email, PlainMail as Mail};
+use pd_channels::http_client::{self, HttpClient};
+use pd_domain::channel::Provider;
+use pd_domain::command::{Operation, ServiceChange};
+use pd_domain::event::DedupKey;
+use pd_domain::id::{ObjectId, ServiceId};
+use pd_domain::incidents::state::State;
+use pd_domain::subscriber::Subscriber;
+use pd_pipeline::ingest::{CommandIntake, EventIntake};
+use pd_pipeline::notify::metrics::Metrics;
+use pd_pipeline::notify::transport::Outcome;
+use pd_pipeline::self_monitor::outage_detector::OutageAlert;
+use pd_pipeline::self_monitor::rules::{Action, Bounds, HealthSample, StoreHealth};
+use pd_pipeline::self_monitor::{AlertDelivery, MonitorHost, Settings};
+use serde_json::json;
+use tokio::sync::watch;
+
+use super::StatusSources;
+use super::internal_service::{self, Trigger};
+use crate::{Error, config};
+
+/// Name of the service for incidents about `pd` itself.
+const SERVICE: &str = "pd";
+const DESCRIPTION: &str = "pd itself: late work, failing providers, its store and its clock. \
+    Disable this service to hear nothing of it.";
+
+/// How long creating the service may delay the start.
+const CREATE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Maximum number of subscribers that one incident names.
+const SUBSCRIBERS_MAX: usize = 10;
+
+/// Timeout of a heartbeat and of an outage alert.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(crate) fn settings(watch: &config::Watch, node: &str) -> Settings {
+    let somebody = watch.contact_email.is_some() || watch.contact_webhook.is_some();
+    Settings {
+        bounds: Bounds {
+            overdue_after: watch.late,
+            provider_failures: watch.provider_failures,
+            clock: watch.clock,
+            margin: watch.margin,
+            resolve_after: watch.resolve_after,
+        },
+        heartbeat: watch.heartbeat.as_ref().map(|_| watch.heartbeat_every),
+        outage_after: somebody.then_some(watch.blind_after),
+        node: node.to_owned(),
+    }
+}
+
+/// Creates the service if there is none, so that users see it, and whom it pages, before it is needed. If that fails,
+/// the process runs without it, and the next start tries again.
+pub(crate) async fn ensure_service(
+    commands: &CommandIntake,
+    state: &State,
+    ids: &dyn Ids,
+    clock: &SharedClock,
+) {
+    if state.account.is_none() || internal_service::find_integration(state, SERVICE).is_some() {
+        return;
+    }
+    let made = within(&**clock, CREATE_TIMEOUT, create_service(commands, state, ids)).await;
+    if let Err(reason) = made.unwrap_or_else(|| Err("timed out".to_owned())) {
+        tracing::warn!(reason, "cannot create the service `{SERVICE}`; the next start tries again");
+    }
+}
+
+async fn create_service(commands: &CommandIntake, state: &State, ids: &dyn Ids) -> Result<(), String> {
+    let service = match internal_service::find_service(state, SERVICE) {
+        Some(service) => service.id,
+        None => {
+            let policies = || state.policies.values();
+            let policy = policies().find(|policy| &*policy.name == "default").or_else(|| policies().next());
+            let change = ServiceChange {
+                name: Some(SERVICE.into()),
+                description: Some(Some(DESCRIPTION.into())),
+                escalation_policy: Some(policy.ok_or("there is no escalation policy")?.id),
+                ..ServiceChange::default()
+            };
+            ServiceId(internal_service::create(commands, Operation::CreateService(Box::new(change))).await?)
+        }
+    };
+    internal_service::add_integration(commands, ids, service, "pd watches itself").await
+}
+
+pub(crate) struct LocalMonitorHost {
+    sources: Arc<StatusSources>,
+    messages: Arc<Metrics>,
+    events: EventIntake,
+    store_health: watch::Receiver<StoreHealth>,
+    http: HttpClient,
+    email: Option<Arc<Email>>,
+    settings: config::Watch,
+}
+
+impl LocalMonitorHost {
+    pub(crate) fn new(
+        settings: config::Watch,
+        email: Option<Arc<Email>>,
+        sources: Arc<StatusSources>,
+        messages: Arc<Metrics>,
+        events: EventIntake,
+        store_health: watch::Receiver<StoreHealth>,
+    ) -> Result<Self, Error> {
+        let clock = Arc::clone(&sources.clock);
+        let http = HttpClient::new(TIMEOUT, clock).map_err(|error| Error::SelfMonitor(error.to_string()))?;
+        Ok(Self { sources, messages, events, store_health, http, email, settings })
+    }
+
+    async fn send_email(&self, call: &OutageAlert) -> Option<AlertDelivery> {
+        let (email, to) = (self.email.as_ref()?, self.settings.contact_email.as_ref()?);
+        let id = format!("blind.{}.{}", self.sources.process, call.at.as_millis());
+        let mail = Mail { id: &id, to, subject: &call.subject, text: &call.text, at: call.at };
+        Some(match email.send_plain(&mail).await {
+            // A message that may have been delivered is not sent again.
+            Outcome::Sent { .. } | Outcome::Unknown { .. } => AlertDelivery::Delivered,
+            Outcome::Retry { reason, .. } | Outcome::Permanent { reason } => {
+                AlertDelivery::Failed(reason.as_ref().to_owned())
+            }
+        })
+    }
+
+    async fn call_webhook(&self, call: &OutageAlert) -> Option<AlertDelivery> {
+        let url = self.settings.contact_webhook.clone()?;
+        let body = json!({
+            "event": "pd.blind",
+            "node": call.node,
+            "process": self.sources.process,
+            "at": call.at.to_iso_millis(),
+            "subject": call.subject,
+            "text": call.text,
+        });
+        Some(match self.http.post(url, &body).await {
+            Ok(()) | Err(http_client::Error::Timeout(_)) => AlertDelivery::Delivered,
+            Err(error) => AlertDelivery::Failed(error.to_string()),
+        })
+    }
+}
+
+impl MonitorHost for LocalMonitorHost {
+    fn health(&self) -> HealthSample {
+        let now = self.sources.clock.now();
+        let monotonic = self.sources.clock.monotonic();
+        let age = |stage: &'static str, oldest: Option<Timestamp>| {
+            let undone = oldest.map_or(Duration::ZERO, |at| now.since(at));
+            // What a stage fails to append has been undone for at least that long.
+            let failing = self.sources.load.appends.failing_since(stage);
+            (stage, undone.max(failing.map_or(Duration::ZERO, |since| monotonic.saturating_sub(since))))
+        };
+        let stages = vec![
+            age("incidents", self.sources.incidents.status.borrow().oldest_pending),
+            age("notify", self.sources.notify.status.borrow().oldest_pending),
+        ];
+        let closed = self.sources.intake_problem.borrow().clone();
+        let failing = closed.or_else(|| {
+            let (store, _) = self.sources.load.appends.failing()?;
+            let of = |blocked: &Option<String>| blocked.clone();
+            let said = match store {
+                "incidents" => of(&self.sources.incidents.status.borrow().blocked),
+                "notify" => of(&self.sources.notify.status.borrow().blocked),
+                _ => None,
+            };
+            let said = said.map_or(String::new(), |said| format!(": {said}"));
+            Some(format!("the store of {store} rejects appends{said}"))
+        });
+        let shared = self.messages.counts().filter(|(it, _)| it.spec().provider == Provider::Shared);
+        let providers = shared.map(|(channel, counts)| {
+            (channel, counts.sent, counts.failed + counts.unknown + counts.postponed)
+        });
+        let relays = self.email.as_ref().map(|email| email.relay_statuses()).unwrap_or_default();
+        let state = Arc::clone(&self.sources.incidents.state.borrow());
+        let disabled = state.subscribers().filter(|(_, it)| it.endpoint().is_disabled(now));
+        let label = |(id, it): (ObjectId, &dyn Subscriber)| format!("{} {id}", it.kind().names().label);
+        HealthSample {
+            stages,
+            providers: providers.collect(),
+            relays: relays
+                .into_iter()
+                .map(|it| (it.relay, it.problem.map(|problem| problem.to_string())))
+                .collect(),
+            blocked_providers: self.sources.providers.blocked(),
+            disabled_subscribers: disabled.take(SUBSCRIBERS_MAX).map(label).collect(),
+            failing,
+            store: *self.store_health.borrow(),
+        }
+    }
+
+    fn last_triggered(&self, key: &str) -> Option<Timestamp> {
+        let state = Arc::clone(&self.sources.incidents.state.borrow());
+        let integration = internal_service::find_integration(&state, SERVICE)?.id;
+        let key = DedupKey(Arc::from(key));
+        let number = state.open_alerts.get(&(integration, key.clone()))?;
+        let incident = state.incidents.get(number)?;
+        let alerts =
+            incident.alerts.iter().filter(|alert| alert.dedup_key == key && alert.resolved_at.is_none());
+        alerts.map(|alert| alert.latest_at).max()
+    }
+
+    fn send_event<'a>(&'a self, action: &'a Action) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let key = {
+                let state = self.sources.incidents.state.borrow();
+                internal_service::find_integration(&state, SERVICE)
+                    .ok_or("there is no service `pd` with an integration")?
+                    .routing_key
+            };
+            let trigger = match action {
+                Action::Trigger { summary, .. } => Some(Trigger {
+                    summary,
+                    node: &self.sources.node,
+                    severity: "critical",
+                    class: "self-watch",
+                }),
+                Action::Resolve { .. } | Action::Probe => None,
+            };
+            internal_service::send_event(&self.events, key, action.key(), trigger.as_ref()).await
+        })
+    }
+
+    fn send_heartbeat(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async move {
+            let Some(url) = self.settings.heartbeat.clone() else { return Ok(()) };
+            self.http.get(url).await.map_err(|error| error.to_string())
+        })
+    }
+
+    fn send_outage_alert<'a>(&'a self, call: &'a OutageAlert) -> BoxFuture<'a, AlertDelivery> {
+        Box::pin(async move {
+            let (mail, hook) = tokio::join!(self.send_email(call), self.call_webhook(call));
+            let called: Vec<_> = [mail, hook].into_iter().flatten().collect();
+            // One contact is enough; both get the same text.
+            match called.iter().find(|called| **called == AlertDelivery::Delivered) {
+                Some(done) => done.clone(),
+                None => called.into_iter().next().unwrap_or(AlertDelivery::Delivered),
+            }
+        })
+    }
+}

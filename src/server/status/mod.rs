@@ -1,0 +1,224 @@
+//! The status of this process, kept up to date for `GET /health`, `/status` and the metrics.
+
+pub(crate) mod internal_service;
+pub(crate) mod load;
+pub(crate) mod local_monitor_host;
+pub(crate) mod metrics;
+pub(crate) mod peers;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::SharedClock;
+use pd_base::config::{StoreUrl, Stores};
+use pd_base::time::Timestamp;
+use pd_domain::format;
+use pd_domain::notify::limits::CLOCK_SKEW_MAX;
+use pd_pipeline::drill::plan::InjectedFault;
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::notify::stage::Notify;
+use pd_pipeline::pacer::{self, Statuses};
+use pd_pipeline::stage::{self, Handle, WorkKind};
+use pd_wire::status::{Health, Job, OVERDUE_SECONDS, Process, Stage, Store, StoreNode};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::stores::StoreKind;
+use crate::adapters::channel_providers::ChannelProviders;
+use crate::startup::file_permissions::PrivateFiles;
+use crate::status::load::Load;
+use crate::stores::clusters::Cluster;
+
+/// Interval between updates.
+const EVERY: Duration = Duration::from_secs(1);
+
+/// Where the status comes from.
+pub(super) struct StatusSources {
+    pub(super) incidents: Handle<Incidents>,
+    pub(super) notify: Handle<Notify>,
+    /// Why no events are accepted.
+    pub(super) intake_problem: watch::Receiver<Option<String>>,
+    pub(super) scheduled: watch::Receiver<Statuses>,
+    pub(super) load: Load,
+    pub(super) providers: ChannelProviders,
+    pub(super) clock: SharedClock,
+    pub(super) node: String,
+    pub(super) process: String,
+    pub(super) started_at: Timestamp,
+    pub(super) stores: Stores,
+    pub(super) private_files: PrivateFiles,
+    pub(super) kind: StoreKind,
+    /// Why this process cannot do all its work.
+    pub(super) problem: watch::Receiver<Option<String>>,
+    /// The fault that a drill injects at present.
+    pub(super) active_fault: watch::Receiver<Option<InjectedFault>>,
+    pub(super) shutdown: CancellationToken,
+}
+
+impl StatusSources {
+    pub(super) fn process_status(&self) -> Process {
+        let now = self.clock.now();
+        let stages = vec![
+            stage_status("incidents", &self.incidents.status.borrow(), now),
+            stage_status("notify", &self.notify.status.borrow(), now),
+        ];
+        let closed = self.intake_problem.borrow().clone();
+        let mut why_not: Vec<String> = closed.iter().cloned().collect();
+        let stopped = stages.iter().filter_map(|stage| {
+            stage.stopped.as_ref().map(|reason| format!("the stage {} has stopped: {reason}", stage.name))
+        });
+        let stopped: Vec<String> = stopped.collect();
+        // On clusters, a process whose stage has stopped still accepts events, for the others to process.
+        let parked = if matches!(self.kind, StoreKind::Clusters(_)) {
+            stopped
+        } else {
+            why_not.extend(stopped);
+            Vec::new()
+        };
+        if self.shutdown.is_cancelled() {
+            why_not.push("the process is shutting down".to_owned());
+        }
+        let late = stages.iter().filter(|stage| stage.oldest_undone_seconds > OVERDUE_SECONDS);
+        let mut hints: Vec<String> = late
+            .map(|stage| format!("the stage {} is {:.0} s behind", stage.name, stage.oldest_undone_seconds))
+            .collect();
+        hints.extend(parked);
+        hints.extend(self.problem.borrow().clone());
+        hints.extend(
+            self.active_fault
+                .borrow()
+                .as_ref()
+                .map(|made| format!("a drill is running: {}", made.description())),
+        );
+        hints.extend(self.private_files.warnings());
+        hints.extend(self.clock_hint());
+        hints.extend(self.load.connections.hint(self.clock.monotonic()));
+        hints.extend(self.failed_jobs());
+        hints.extend(self.incidents.status.borrow().blocked.clone());
+        hints.extend(self.notify.status.borrow().blocked.clone());
+        Process {
+            health: Health { ready: why_not.is_empty(), why_not },
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            newest_format: format::NEWEST,
+            node: self.node.clone(),
+            process: self.process.clone(),
+            started_at: self.started_at.to_iso(),
+            stages,
+            stores: self.stores(closed.as_ref()),
+            load: self.load.status(),
+            providers: self.providers.statuses(),
+            jobs: self.scheduled.borrow().iter().map(|(name, status)| job_status(name, status)).collect(),
+            hints,
+        }
+    }
+
+    /// A hint if the clock is so wrong that other processes go first.
+    fn clock_hint(&self) -> Option<String> {
+        let StoreKind::Clusters(clusters) = &self.kind else { return None };
+        let ahead =
+            clusters.iter().filter_map(|cluster| cluster.store.borrow().store().ok()?.report().ahead_ms());
+        let worst = ahead.max_by_key(|ahead| ahead.unsigned_abs())?;
+        let off = Duration::from_millis(worst.unsigned_abs());
+        let side = if worst < 0 { "ahead of" } else { "behind" };
+        (off > CLOCK_SKEW_MAX).then(|| {
+            let off = off.as_secs_f64();
+            format!("this machine's clock is {off:.1} s {side} those of the store's nodes: other processes go first")
+        })
+    }
+
+    /// Hints about jobs whose last round failed.
+    fn failed_jobs(&self) -> Vec<String> {
+        let scheduled = self.scheduled.borrow();
+        let failed = scheduled.iter().filter_map(|(job, status)| Some((job, status.failure.as_ref()?)));
+        failed.map(|(job, reason)| format!("{job} failed, and is tried again: {reason}")).collect()
+    }
+
+    fn stores(&self, closed: Option<&String>) -> Vec<Store> {
+        let store = |(name, url): (&str, &StoreUrl)| {
+            let error = match name {
+                "doors" => closed.cloned(),
+                "incidents" => self.incidents.status.borrow().blocked.clone(),
+                "notify" => self.notify.status.borrow().blocked.clone(),
+                _ => None,
+            };
+            Store { name: name.to_owned(), url: url.to_string(), error, ..self.cluster(name) }
+        };
+        self.stores.all().into_iter().map(store).collect()
+    }
+
+    /// The nodes of the cluster that is used for this.
+    fn cluster(&self, usage: &str) -> Store {
+        let StoreKind::Clusters(clusters) = &self.kind else { return Store::default() };
+        let used = clusters.iter().find(|cluster| cluster.uses.contains(&usage));
+        used.map(cluster_status).unwrap_or_default()
+    }
+
+    /// Keeps `publish` up to date until the shutdown.
+    pub(super) async fn run(self: Arc<Self>, publish: watch::Sender<Arc<Process>>) {
+        for warning in self.private_files.warnings() {
+            tracing::warn!("{warning}");
+        }
+        while !self.shutdown.is_cancelled() {
+            let now = self.process_status();
+            publish.send_if_modified(|told| {
+                let new = **told != now;
+                if new {
+                    *told = Arc::new(now);
+                }
+                new
+            });
+            self.shutdown.run_until_cancelled(self.clock.sleep(EVERY)).await;
+        }
+    }
+}
+
+fn stage_status(name: &str, status: &stage::Status, now: Timestamp) -> Stage {
+    Stage {
+        name: name.to_owned(),
+        position: status.next.0,
+        oldest_undone_seconds: status.oldest_pending.map_or(0.0, |at| now.since(at).as_secs_f64()),
+        backlog: status.waiting as u64,
+        working: !status.stopped && status.works_on.as_ref().is_none_or(|duties| !duties.is_empty()),
+        works_on: status.works_on.as_ref().map(|duties| duties.iter().map(work_kind_name).collect()),
+        replica_age_seconds: status.followed_at.map(|at| now.since(at).as_secs_f64()),
+        stopped: status.blocked.clone().filter(|_| status.stopped),
+    }
+}
+
+fn job_status(name: &str, status: &pacer::Status) -> Job {
+    Job {
+        name: name.to_owned(),
+        every_seconds: status.every.as_secs_f64(),
+        rounds: status.rounds,
+        steps: status.steps,
+        round_steps: status.round_steps,
+        last_step_at: status.stepped_at.map(Timestamp::to_iso_millis),
+        last_step_seconds: status.step_took.as_secs_f64(),
+        rest_seconds: status.rested.as_secs_f64(),
+        next_round_at: status.next_round_at.map(Timestamp::to_iso_millis),
+        waits_for: status.held.clone().or_else(|| status.waits_for.clone()),
+        failure: status.failure.clone(),
+    }
+}
+
+fn work_kind_name(kind: &WorkKind) -> String {
+    match kind {
+        WorkKind::Consuming => "consuming".to_owned(),
+        WorkKind::Timers => "timers".to_owned(),
+        WorkKind::Lane(channel) => format!("sending {channel}"),
+    }
+}
+
+/// A cluster's nodes, and how many of them may still fail.
+fn cluster_status(cluster: &Cluster) -> Store {
+    let Ok(store) = cluster.store.borrow().store() else { return Store::default() };
+    let report = store.report();
+    let nodes = report.nodes.iter().map(|node| StoreNode {
+        address: node.address.clone(),
+        datacenter: node.datacenter.clone(),
+        up: node.info.is_some(),
+        version: node.info.as_ref().map(|said| said.version.clone()),
+        ahead_ms: node.info.as_ref().map(|said| said.ahead_ms),
+    });
+    Store { margin: report.margin(), nodes: nodes.collect(), ..Store::default() }
+}

@@ -1,0 +1,180 @@
+//! Times the appends of journal stores, since background jobs yield to them. Until a store is open, its operations fail as
+//! unavailable. Drills can add latency, which is timed like any other.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use pd_base::clock::SharedClock;
+use pd_pipeline::overload::Latency;
+use pd_store::journal::{
+    AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot,
+};
+use tokio::sync::watch;
+
+use super::lazy_store::OpenState;
+
+/// The duration of appends to each store, by its usage.
+#[derive(Clone, Debug)]
+pub(crate) struct AppendTimings {
+    clock: SharedClock,
+    // A lock rather than a task: it is held to record one number, and never across an await.
+    stores: Arc<Mutex<BTreeMap<&'static str, Latency>>>,
+    injected: InjectedLatency,
+}
+
+/// Latency that a drill adds to every append and read.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct InjectedLatency(Arc<AtomicU64>);
+
+impl InjectedLatency {
+    pub(crate) fn set(&self, by: Duration) {
+        self.0.store(u64::try_from(by.as_millis()).unwrap_or(u64::MAX), Relaxed);
+    }
+
+    pub(crate) fn get(&self) -> Duration {
+        Duration::from_millis(self.0.load(Relaxed))
+    }
+
+    async fn delay(&self, clock: &SharedClock) {
+        let by = self.get();
+        if !by.is_zero() {
+            clock.sleep(by).await;
+        }
+    }
+}
+
+impl AppendTimings {
+    pub(crate) fn new(clock: SharedClock, slow: InjectedLatency) -> Self {
+        Self { clock, stores: Arc::default(), injected: slow }
+    }
+
+    /// Wraps a store that may not be open yet; its appends are timed under this name.
+    pub(crate) fn timed(
+        &self,
+        name: &'static str,
+        store: watch::Receiver<OpenState<Arc<dyn JournalStore>>>,
+    ) -> Arc<dyn JournalStore> {
+        self.stores().insert(name, Latency::default());
+        Arc::new(TimedJournal { name, store, appends: self.clone() })
+    }
+
+    /// Recent and usual duration of an append to the store that is slowest compared with its usual speed.
+    pub(crate) fn slowest(&self) -> (Option<Duration>, Option<Duration>) {
+        let now = self.clock.monotonic();
+        let slowness = |(recent, usual): &(Option<Duration>, Option<Duration>)| match (recent, usual) {
+            (Some(recent), Some(usual)) => recent.as_secs_f64() / usual.as_secs_f64().max(0.001),
+            _ => 0.0,
+        };
+        let known = self.stores();
+        let known = known.values().map(|latency| (latency.recent(now), latency.usual()));
+        known.max_by(|a, b| slowness(a).total_cmp(&slowness(b))).unwrap_or_default()
+    }
+
+    /// The store whose appends have failed for longest, and since when (monotonic).
+    pub(crate) fn failing(&self) -> Option<(&'static str, Duration)> {
+        let stores = self.stores();
+        let failing = stores.iter().filter_map(|(name, latency)| Some((*name, latency.failing_since()?)));
+        failing.min_by_key(|(_, since)| *since)
+    }
+
+    /// Since when appends to this store have failed (monotonic); `None`: they work, as far as is known.
+    pub(crate) fn failing_since(&self, name: &str) -> Option<Duration> {
+        self.stores().get(name)?.failing_since()
+    }
+
+    fn record(&self, name: &'static str, began: Duration, ok: bool) {
+        let now = self.clock.monotonic();
+        let mut stores = self.stores();
+        let latency = stores.entry(name).or_default();
+        if ok {
+            latency.appended(now, now.saturating_sub(began));
+        } else {
+            latency.failed(now);
+        }
+    }
+
+    fn stores(&self) -> MutexGuard<'_, BTreeMap<&'static str, Latency>> {
+        self.stores.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+struct TimedJournal {
+    name: &'static str,
+    appends: AppendTimings,
+    store: watch::Receiver<OpenState<Arc<dyn JournalStore>>>,
+}
+
+impl TimedJournal {
+    fn store(&self) -> Result<Arc<dyn JournalStore>, Error> {
+        self.store.borrow().store()
+    }
+}
+
+#[async_trait]
+impl JournalStore for TimedJournal {
+    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
+        let began = self.appends.clock.monotonic();
+        self.appends.injected.delay(&self.appends.clock).await;
+        let appended = match self.store() {
+            Ok(store) => store.append(log, at, entry).await,
+            Err(error) => Err(error),
+        };
+        self.appends.record(self.name, began, appended.is_ok());
+        appended
+    }
+
+    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
+        self.appends.injected.delay(&self.appends.clock).await;
+        self.store()?.read(log, from, bytes_max).await
+    }
+
+    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
+        self.store()?.extent(log).await
+    }
+
+    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
+        self.store()?.journals().await
+    }
+
+    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
+        self.store()?.truncate(log, below).await
+    }
+
+    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
+        self.store()?.close(log).await
+    }
+
+    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
+        self.store()?.drop_closed(log).await
+    }
+
+    async fn put_snapshot_part(
+        &self,
+        log: &JournalName,
+        at: Seq,
+        part: u32,
+        bytes: Bytes,
+    ) -> Result<(), Error> {
+        self.store()?.put_snapshot_part(log, at, part, bytes).await
+    }
+
+    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
+        self.store()?.seal_snapshot(log, snapshot).await
+    }
+
+    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
+        self.store()?.snapshots(log).await
+    }
+
+    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
+        self.store()?.snapshot_part(log, at, part).await
+    }
+
+    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
+        self.store()?.drop_snapshots(log, below).await
+    }
+}

@@ -1,0 +1,98 @@
+//! Stops intake before the disk is full, because the rest is reserved for the stages, and while it takes no writes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::SharedClock;
+use pd_base::disk;
+use pd_pipeline::stage::ProcessEnv;
+use pd_store::journal::Error;
+use pd_store::sqlite::journal::{Space, SqliteStore};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::{StoreKind, clusters};
+use crate::config::Config;
+
+/// Interval between checks of the free space. At a gigabyte a second the reserve of 256 MiB would be gone in between;
+/// SQLite then refuses by itself.
+const EVERY: Duration = Duration::from_millis(500);
+
+/// Publishes why no events are accepted at present, depending on the kind of the doors' store.
+pub(crate) fn watch_intake(
+    kind: &StoreKind,
+    config: &Config,
+    world: &ProcessEnv,
+    publish: watch::Sender<Option<String>>,
+) {
+    let (clock, shutdown) = (Arc::clone(&world.clock), world.shutdown.clone());
+    match kind {
+        StoreKind::Files(doors) => {
+            let reserve = config.limits.free_disk_bytes;
+            tokio::spawn(watch_disk(Arc::clone(doors), reserve, clock, publish, shutdown));
+        }
+        StoreKind::Clusters(clusters) => {
+            tokio::spawn(clusters::watch_doors(clusters.clone(), publish, shutdown));
+        }
+    }
+}
+
+/// Publishes why no events are accepted at present: less than `reserve` bytes are free, or the disk takes no writes.
+pub(crate) async fn watch_disk(
+    store: Arc<SqliteStore>,
+    reserve: u64,
+    clock: SharedClock,
+    publish: watch::Sender<Option<String>>,
+    shutdown: CancellationToken,
+) {
+    let mut known = None;
+    while !shutdown.is_cancelled() {
+        let closed = match read_space(&store, &mut known).await {
+            Ok(space) => nearly_full(space, reserve).or(write_problem(&store, space).await),
+            Err(error) => Some(error.to_string()),
+        };
+        publish.send_if_modified(|told| {
+            let new = told.is_some() != closed.is_some();
+            if new {
+                match &closed {
+                    Some(reason) => tracing::error!(reason, "events are refused"),
+                    None => tracing::info!("events are accepted again"),
+                }
+            }
+            let changed = *told != closed;
+            *told = closed;
+            changed
+        });
+        shutdown.run_until_cancelled(clock.sleep(EVERY)).await;
+    }
+}
+
+fn nearly_full(space: Space, reserve: u64) -> Option<String> {
+    (space.free() < reserve).then(|| {
+        format!(
+            "the disk is nearly full: {} MiB are free, and {} MiB are kept for pages; free some space",
+            space.free() >> 20,
+            reserve >> 20
+        )
+    })
+}
+
+/// Why the disk takes no writes although it has room.
+async fn write_problem(store: &SqliteStore, space: Space) -> Option<String> {
+    if space.read_only {
+        return Some(disk::READ_ONLY.to_owned());
+    }
+    store.refusal().await.unwrap_or_else(|error| Some(error.to_string()))
+}
+
+/// The free space; `known` caches it, with the number of commits. An idle store is not queried again: that would wake
+/// its threads.
+async fn read_space(store: &SqliteStore, known: &mut Option<(Space, u64)>) -> Result<Space, Error> {
+    let commits = store.commits();
+    let space = match *known {
+        Some((space, at)) if at == commits => store.space_with(space.reusable)?,
+        _ => store.space().await?,
+    };
+    *known = Some((space, commits));
+    Ok(space)
+}

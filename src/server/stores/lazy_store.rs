@@ -1,0 +1,147 @@
+//! Opens stores in the background. Until an archive is open, its operations fail as unavailable; so do those of journals
+//! (`append_timings.rs`).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::backoff::Backoff;
+use pd_base::clock::{SharedClock, within};
+use pd_base::ids::SharedIds;
+use pd_base::time::Timestamp;
+use pd_domain::event::{DedupKey, EventAddress};
+use pd_domain::id::{IncidentNumber, ServiceId};
+use pd_domain::incident::{ClosedIncident, StoredEvent};
+use pd_store::archive::{Archive, Filter, Row, Sort};
+use pd_store::journal::{Error, FailureKind};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+/// Longest pause before a store is tried again for the first time; doubles up to the longest of all.
+const RETRY_FIRST: Duration = Duration::from_millis(500);
+const RETRY_LONGEST: Duration = Duration::from_secs(10);
+
+/// Timeout of an attempt: the nodes of a cluster may accept connections and never answer.
+const ATTEMPT_MAX: Duration = Duration::from_secs(20);
+
+#[derive(Clone, Debug)]
+pub(crate) enum OpenState<T> {
+    /// There was no attempt yet.
+    Pending,
+    /// The last attempt failed for this reason; it is repeated.
+    Retrying(Arc<str>),
+    /// It can never be opened, for this reason.
+    Unusable(Arc<str>),
+    Open(T),
+}
+
+impl<T: Clone> OpenState<T> {
+    /// The store, if it is open.
+    pub(crate) fn store(&self) -> Result<T, Error> {
+        match self {
+            Self::Open(store) => Ok(store.clone()),
+            Self::Pending => Err(unavailable("the store is still being opened")),
+            Self::Retrying(reason) | Self::Unusable(reason) => Err(unavailable(reason)),
+        }
+    }
+
+    /// Why it is not open.
+    pub(crate) fn problem(&self) -> Option<String> {
+        self.store().err().map(|error| error.to_string())
+    }
+}
+
+fn unavailable(reason: &str) -> Error {
+    Error::Unavailable { reason: reason.to_owned(), kind: FailureKind::NotDone }
+}
+
+pub(crate) struct LazyArchive(pub(crate) watch::Receiver<OpenState<Arc<dyn Archive>>>);
+
+impl LazyArchive {
+    fn store(&self) -> Result<Arc<dyn Archive>, Error> {
+        self.0.borrow().store()
+    }
+}
+
+/// Why an attempt failed, and whether another may succeed.
+pub(crate) struct OpenFailure {
+    pub(crate) retry: bool,
+    pub(crate) reason: String,
+}
+
+/// Tries to open a store until that succeeds, can never succeed, or the process shuts down; publishes each result.
+pub(crate) async fn open_with_retries<T, F>(
+    name: String,
+    publish: watch::Sender<OpenState<T>>,
+    (clock, ids): (SharedClock, SharedIds),
+    shutdown: CancellationToken,
+    attempt: impl Fn() -> F + Send,
+) where
+    F: Future<Output = Result<T, OpenFailure>> + Send,
+{
+    let mut backoff = Backoff::new(RETRY_FIRST, RETRY_LONGEST);
+    loop {
+        let attempted = shutdown.run_until_cancelled(within(&*clock, ATTEMPT_MAX, attempt())).await;
+        let Some(attempted) = attempted else { return };
+        let failed = match attempted {
+            Some(Ok(store)) => {
+                tracing::info!(store = name, "the store is open");
+                publish.send_replace(OpenState::Open(store));
+                return;
+            }
+            Some(Err(failed)) => failed,
+            None => OpenFailure { retry: true, reason: format!("{name} did not answer in time") },
+        };
+        let reason: Arc<str> = Arc::from(failed.reason);
+        if !failed.retry {
+            tracing::error!(store = name, %reason, "the store cannot be used");
+            publish.send_replace(OpenState::Unusable(reason));
+            return;
+        }
+        tracing::warn!(store = name, %reason, "the store cannot be opened yet; trying again");
+        publish.send_replace(OpenState::Retrying(reason));
+        if shutdown.run_until_cancelled(clock.sleep(backoff.next_pause(&*ids))).await.is_none() {
+            return;
+        }
+    }
+}
+
+#[async_trait]
+impl Archive for LazyArchive {
+    async fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> Result<(), Error> {
+        self.store()?.put(incidents).await
+    }
+
+    async fn get(&self, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error> {
+        self.store()?.get(number).await
+    }
+
+    async fn by_key(&self, key: &DedupKey, max: usize) -> Result<Vec<IncidentNumber>, Error> {
+        self.store()?.by_key(key, max).await
+    }
+
+    async fn rows(&self, filter: &Filter, sort: Sort, max: usize) -> Result<Vec<Row>, Error> {
+        self.store()?.rows(filter, sort, max).await
+    }
+
+    async fn latest(&self, services: &[ServiceId]) -> Result<BTreeMap<ServiceId, Timestamp>, Error> {
+        self.store()?.latest(services).await
+    }
+
+    async fn count(&self, filter: &Filter) -> Result<u64, Error> {
+        self.store()?.count(filter).await
+    }
+
+    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
+        self.store()?.put_events(events).await
+    }
+
+    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
+        self.store()?.event(address).await
+    }
+
+    async fn expire(&self, before: Timestamp, max: usize) -> Result<u64, Error> {
+        self.store()?.expire(before, max).await
+    }
+}

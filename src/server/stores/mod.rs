@@ -1,0 +1,163 @@
+//! Opens the stores that the configuration names: one file may serve several purposes, and is opened once.
+
+pub(crate) mod append_timings;
+pub(crate) mod clusters;
+pub(crate) mod disk_space;
+pub(crate) mod lazy_store;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use pd_base::clock::SharedClock;
+use pd_base::config::{StoreUrl, Stores as Urls};
+use pd_base::ids::SharedIds;
+use pd_store::archive::Archive;
+use pd_store::journal::{JournalStore, StoreUnusable, find_unusable};
+use pd_store::sqlite::archive::SqliteArchive;
+use pd_store::sqlite::journal::{Options, SqliteStore};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::stores::append_timings::AppendTimings;
+use crate::stores::clusters::{Cluster, Clusters};
+use crate::stores::lazy_store::OpenState;
+
+/// Why a store cannot be opened.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("cannot open the store: {reason}")]
+    Journal { path: PathBuf, reason: pd_store::sqlite::journal::OpenError },
+    #[error("cannot open the archive {}: {reason}", path.display())]
+    Archive { path: PathBuf, reason: pd_store::sqlite::archive::OpenError },
+    #[error(transparent)]
+    NotAFile(#[from] NotAFile),
+    #[error("{0}")]
+    Cluster(String),
+    #[error("{store}: {refused}")]
+    Refused { store: String, refused: StoreUnusable },
+    /// The marker that says whether a store may be used cannot be read.
+    #[error("cannot read the store: {0}")]
+    Unreadable(#[from] pd_store::journal::Error),
+    /// Files belong to one process, clusters to many.
+    #[error(
+        "[store] mixes a file ({file}) and a cluster ({cluster}): use files for all of doors, incidents, notify and archive, or clusters for all"
+    )]
+    Mixed { file: &'static str, cluster: &'static str },
+}
+
+pub(super) struct Stores {
+    pub(super) doors: Arc<dyn JournalStore>,
+    pub(super) incidents: Arc<dyn JournalStore>,
+    pub(super) notify: Arc<dyn JournalStore>,
+    pub(super) archive: Arc<dyn Archive>,
+    pub(super) kind: StoreKind,
+}
+
+#[derive(Clone)]
+pub(super) enum StoreKind {
+    /// Files, which no other process uses; with the doors' store, whose free space decides whether events are accepted.
+    Files(Arc<SqliteStore>),
+    /// Keyspaces, which other processes may use, too.
+    Clusters(Vec<Cluster>),
+}
+
+impl Stores {
+    /// Blocks while files are recovered after a crash. Clusters that do not answer are opened in the background.
+    pub(super) async fn open(
+        urls: &Urls,
+        data: &Path,
+        (clock, ids): (&SharedClock, &SharedIds),
+        appends: &AppendTimings,
+        shutdown: &CancellationToken,
+        controls: bool,
+    ) -> Result<Self, Error> {
+        let all = urls.all();
+        let is_file = |url: &StoreUrl| matches!(url, StoreUrl::Sqlite(_));
+        match (all.iter().find(|(_, url)| is_file(url)), all.iter().find(|(_, url)| !is_file(url))) {
+            (Some((file, _)), Some((cluster, _))) => Err(Error::Mixed { file, cluster }),
+            (_, None) => {
+                let stores = Self::open_files(urls, data, clock, appends)?;
+                for (url, journal) in [
+                    (&urls.doors, &stores.doors),
+                    (&urls.incidents, &stores.incidents),
+                    (&urls.notify, &stores.notify),
+                ] {
+                    if let Some(refused) = find_unusable(&**journal).await? {
+                        return Err(Error::Refused { store: url.to_string(), refused });
+                    }
+                }
+                Ok(stores)
+            }
+            (None, Some(_)) => {
+                let by = (Arc::clone(clock), Arc::clone(ids));
+                let clusters = Clusters::open(urls, by, appends, shutdown.clone(), controls).await;
+                let clusters = clusters.map_err(Error::Cluster)?;
+                let Clusters { doors, incidents, notify, archive, all } = clusters;
+                Ok(Self { doors, incidents, notify, archive, kind: StoreKind::Clusters(all) })
+            }
+        }
+    }
+
+    fn open_files(
+        urls: &Urls,
+        folder: &Path,
+        clock: &SharedClock,
+        appends: &AppendTimings,
+    ) -> Result<Self, Error> {
+        let mut open: BTreeMap<PathBuf, Arc<SqliteStore>> = BTreeMap::new();
+        let mut journal = |url: &StoreUrl| -> Result<Arc<SqliteStore>, Error> {
+            let path = journal_path(url, folder)?;
+            if let Some(store) = open.get(&path) {
+                return Ok(Arc::clone(store));
+            }
+            let store = SqliteStore::open(&path, Options::default(), Arc::clone(clock))
+                .map_err(|reason| Error::Journal { path: path.clone(), reason })?;
+            let store = Arc::new(store);
+            open.insert(path, Arc::clone(&store));
+            Ok(store)
+        };
+        let doors = journal(&urls.doors)?;
+        let incidents = journal(&urls.incidents)?;
+        let notify = journal(&urls.notify)?;
+        let path = archive_path(&urls.archive, folder)?;
+        let archive = SqliteArchive::open_with(&path, Arc::clone(clock), Arc::new(end))
+            .map_err(|reason| Error::Archive { path: path.clone(), reason })?;
+        let timed = |name, store: &Arc<SqliteStore>| {
+            let store = Arc::clone(store) as Arc<dyn JournalStore>;
+            appends.timed(name, watch::channel(OpenState::Open(store)).1)
+        };
+        Ok(Self {
+            doors: timed("doors", &doors),
+            incidents: timed("incidents", &incidents),
+            notify: timed("notify", &notify),
+            archive: Arc::new(archive),
+            kind: StoreKind::Files(doors),
+        })
+    }
+}
+
+/// Aborts the process, as after a failed sync of the journals: what the disk holds is unknown until it is opened again.
+fn end(reason: &str) {
+    tracing::error!(reason, "this process must end");
+    std::process::abort();
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("`{0}` is a cluster, and this works only on SQLite files")]
+pub struct NotAFile(String);
+
+/// The file of a journal store.
+pub(crate) fn journal_path(url: &StoreUrl, folder: &Path) -> Result<PathBuf, NotAFile> {
+    match url {
+        StoreUrl::Sqlite(path) => Ok(folder.join(path)),
+        StoreUrl::Cassandra(url) => Err(NotAFile(url.to_string())),
+    }
+}
+
+/// The archive's file. The archive has a file of its own, beside the journals' file that it is configured to share.
+pub(crate) fn archive_path(url: &StoreUrl, folder: &Path) -> Result<PathBuf, NotAFile> {
+    let path = journal_path(url, folder)?;
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    Ok(path.with_file_name(format!("{stem}-archive.db")))
+}

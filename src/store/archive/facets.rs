@@ -1,0 +1,69 @@
+//! The fields of a closed incident that lists need.
+
+use pd_base::time::Timestamp;
+use pd_domain::event::DedupKey;
+use pd_domain::id::{IncidentNumber, ServiceId, UserId};
+use pd_domain::incident::{ClosedIncident, Incident, LogEntry, Status};
+use pd_domain::user::Urgency;
+use serde::{Deserialize, Serialize};
+
+use crate::journal::Error;
+
+/// What filters and orders use of a closed incident.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Facets {
+    pub number: IncidentNumber,
+    pub revision: u32,
+    pub service: ServiceId,
+    pub urgency: Urgency,
+    pub created_at: Timestamp,
+    pub resolved_at: Timestamp,
+    /// Users who were assigned to it, acknowledged or resolved it; sorted, each once.
+    pub users: Vec<UserId>,
+    /// Its incident key and the dedup keys of its alerts; sorted, each once. They are looked up in the store, so they
+    /// are not written with the rest.
+    #[serde(skip)]
+    pub keys: Vec<DedupKey>,
+}
+
+impl Facets {
+    /// Fails if the incident is open.
+    pub fn of(closed: &ClosedIncident) -> Result<Self, Error> {
+        let incident = &closed.incident;
+        let Status::Resolved { at, .. } = incident.status else {
+            let status = incident.status.as_str();
+            return Err(Error::Invalid(format!(
+                "incident {} is {status}: only resolved incidents are archived",
+                incident.number
+            )));
+        };
+        Ok(Self {
+            number: incident.number,
+            revision: incident.revision,
+            service: incident.service,
+            urgency: incident.urgency,
+            created_at: incident.created_at,
+            resolved_at: at,
+            users: users(incident),
+            keys: keys(incident),
+        })
+    }
+}
+
+fn keys(incident: &Incident) -> Vec<DedupKey> {
+    let alerts = incident.alerts.iter().map(|alert| &alert.dedup_key);
+    let mut keys: Vec<_> = incident.incident_key.iter().chain(alerts).cloned().collect();
+    keys.sort();
+    keys.dedup();
+    keys
+}
+
+/// Assignments end with the incident, so past ones come from the timeline.
+fn users(incident: &Incident) -> Vec<UserId> {
+    let mut users: Vec<UserId> = incident.assignments.iter().map(|assignment| assignment.user).collect();
+    let named = incident.timeline.iter().flat_map(LogEntry::users);
+    users.extend(named.filter(|(_, responsible)| *responsible).map(|(user, _)| user));
+    users.sort();
+    users.dedup();
+    users
+}

@@ -1,0 +1,154 @@
+//! The index for lists, in memory: 32 bytes an incident, read from the store at startup.
+//!
+//! A page of any filter in any order is one pass over it, a few milliseconds for a million incidents. The store would
+//! need an index for each filter and order, would write more for them than for the incident's document, and would still
+//! be slow for combinations that nobody has thought of.
+
+use std::sync::Arc;
+
+use imbl::{OrdMap, Vector};
+use pd_domain::id::{IncidentNumber, ServiceId, UserId};
+use pd_domain::user::Urgency;
+
+use crate::archive::facets::Facets;
+
+/// Incidents in a chunk: what is copied when one of its incidents changes while the index is read.
+const CHUNK: u64 = 1024;
+
+/// All archived incidents. A clone is O(1), and a reader keeps the version that it has.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Index {
+    /// By number divided by [`CHUNK`]; each in order of number.
+    chunks: OrdMap<u64, Arc<Vec<Entry>>>,
+    user_sets: UserSets,
+    len: usize,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Entry {
+    pub(super) created_at: i64,
+    pub(super) resolved_at: i64,
+    pub(super) service: u32,
+    /// The users involved; see [`UserSets`].
+    pub(super) user_set: u32,
+    /// The number modulo [`CHUNK`].
+    offset: u16,
+    pub(super) urgency: Urgency,
+}
+
+/// The sets of users that were involved in an incident, numbered. There are few, as the same users are on call
+/// together. A set that no incident uses any more stays until the next start.
+#[derive(Clone, Debug, Default)]
+pub(super) struct UserSets {
+    sets: Vector<Arc<[UserId]>>,
+    numbers: OrdMap<Arc<[UserId]>, u32>,
+}
+
+impl UserSets {
+    fn number(&mut self, users: Vec<UserId>) -> u32 {
+        let users: Arc<[UserId]> = users.into();
+        if let Some(number) = self.numbers.get(&users) {
+            return *number;
+        }
+        let number = u32::try_from(self.sets.len()).expect("there are fewer sets than incidents in 32 bits");
+        self.sets.push_back(users.clone());
+        self.numbers.insert(users, number);
+        number
+    }
+
+    /// For each set, by its number, whether it has one of `users`.
+    pub(super) fn with_any(&self, users: &[UserId]) -> Vec<bool> {
+        self.sets.iter().map(|set| users.iter().any(|user| set.binary_search(user).is_ok())).collect()
+    }
+}
+
+/// A service's id as a number: its six digits of base 36 are less than 2^32.
+pub(super) fn service_code(service: ServiceId) -> u32 {
+    u32::from_str_radix(&service.0.as_str()[1..], 36).expect("the alphabet of ids is base 36")
+}
+
+impl Index {
+    pub(crate) fn len(&self) -> usize {
+        self.len
+    }
+
+    pub(super) fn user_sets(&self) -> &UserSets {
+        &self.user_sets
+    }
+
+    /// Replaces an incident with the same number.
+    pub(crate) fn insert(&mut self, facets: Facets) {
+        let (chapter, offset) = place(facets.number);
+        let entry = Entry {
+            created_at: facets.created_at.as_millis(),
+            resolved_at: facets.resolved_at.as_millis(),
+            service: service_code(facets.service),
+            user_set: self.user_sets.number(facets.users),
+            offset,
+            urgency: facets.urgency,
+        };
+        let entries = Arc::make_mut(self.chunks.entry(chapter).or_default());
+        match entries.binary_search_by_key(&offset, |entry| entry.offset) {
+            Ok(at) => entries[at] = entry,
+            Err(at) => {
+                entries.insert(at, entry);
+                self.len += 1;
+            }
+        }
+    }
+
+    pub(crate) fn remove(&mut self, number: IncidentNumber) {
+        let (chapter, offset) = place(number);
+        let Some(entries) = self.chunks.get_mut(&chapter) else { return };
+        if let Ok(at) = entries.binary_search_by_key(&offset, |entry| entry.offset) {
+            let entries = Arc::make_mut(entries);
+            entries.remove(at);
+            self.len -= 1;
+            if entries.is_empty() {
+                self.chunks.remove(&chapter);
+            }
+        }
+    }
+
+    /// The incidents of `numbers` that exist, in the same order; fastest if that is the order of number.
+    pub(super) fn select<'a>(
+        &'a self,
+        numbers: &'a [IncidentNumber],
+    ) -> impl DoubleEndedIterator<Item = (IncidentNumber, &'a Entry)> {
+        let chapters = numbers.chunk_by(|a, b| place(*a).0 == place(*b).0);
+        chapters.flat_map(|numbers| {
+            let entries = self.chunks.get(&place(numbers[0]).0).map_or(&[][..], |entries| entries);
+            numbers.iter().filter_map(|number| {
+                let offset = place(*number).1;
+                let at = entries.binary_search_by_key(&offset, |entry| entry.offset).ok()?;
+                Some((*number, &entries[at]))
+            })
+        })
+    }
+
+    /// In order of number.
+    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = (IncidentNumber, &Entry)> {
+        self.chunks.iter().flat_map(|(chapter, entries)| {
+            let first = chapter * CHUNK;
+            entries.iter().map(move |entry| (IncidentNumber(first + u64::from(entry.offset)), entry))
+        })
+    }
+}
+
+fn place(number: IncidentNumber) -> (u64, u16) {
+    (number.0 / CHUNK, u16::try_from(number.0 % CHUNK).expect("a chapter is smaller than 2^16"))
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_is_small_and_codes_differ() {
+        assert_eq!(size_of::<Entry>(), 32);
+        let code = |text: &str| service_code(text.parse().unwrap());
+        assert_eq!(code("P00000A"), 10);
+        assert_eq!(code("PZZZZZZ"), 2_176_782_335);
+    }
+}

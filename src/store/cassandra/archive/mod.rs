@@ -1,0 +1,136 @@
+//! The archive on a Cassandra cluster: documents that are written once, and an index that is a journal.
+//!
+//! What is archived and what has expired are entries of the journal `archive`, in a namespace of its own. Every process
+//! builds the same index of them in memory, as they are ordered: of two processes that archive at once, both see which
+//! came first. A document is written before the entry that names it, under that entry's id, so nothing is ever
+//! overwritten; a crash between the two leaves a document that nobody can find. Lists are one pass over the index.
+//!
+//! **How old may a result be?** What this process has archived is in its next result. What another one has archived is,
+//! at the latest, in the result of a query [`FRESH`] after that; an incident that is not found by its number is looked
+//! up in the newest index first. Nothing is polled: an archive that nobody queries reads nothing.
+//!
+//! Events are not part of the index: they are found by their address, and expire by the day of their acceptance. The
+//! index knows the days that have events, and up to where they have expired, so that nobody reads over deleted rows.
+
+mod catalog;
+mod changes;
+mod documents;
+mod events;
+mod expiry;
+mod statements;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::time::Timestamp;
+use pd_domain::event::{DedupKey, EventAddress};
+use pd_domain::id::{IncidentNumber, ServiceId};
+use pd_domain::incident::{ClosedIncident, StoredEvent};
+use tokio::sync::Mutex;
+use uuid::Uuid;
+
+use self::catalog::Catalog;
+use self::statements::Statements;
+use super::journal::{CassandraJournalStore, Namespace};
+use crate::archive::facets::Facets;
+use crate::archive::query::Query;
+use crate::archive::{Archive, Filter, Row, Sort};
+use crate::cassandra::{OpenError, Store};
+use crate::journal::Error;
+
+/// The age at which the index is updated before a query.
+pub const FRESH: Duration = Duration::from_secs(1);
+
+/// Concurrent statements.
+const AT_ONCE: usize = 16;
+
+#[derive(Debug)]
+pub struct CassandraArchive {
+    store: Arc<Store>,
+    namespace: Namespace,
+    journal: CassandraJournalStore,
+    statements: Statements,
+    writer: Uuid,
+    latest: Mutex<Latest>,
+}
+
+/// The index, and when it was last known to be the newest; `None`: never.
+#[derive(Debug, Default)]
+struct Latest {
+    catalog: Arc<Catalog>,
+    at: Option<Duration>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum ArchiveError {
+    /// The cluster rejects its statements.
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    #[error("cannot read the archive's index: {0}")]
+    Index(#[from] Error),
+}
+
+impl CassandraArchive {
+    /// Opens the archive in this namespace of `store`, and reads its index: a second or two for a million incidents.
+    pub async fn open(store: Arc<Store>, shelf: Namespace) -> Result<Self, ArchiveError> {
+        let journal = CassandraJournalStore::open(Arc::clone(&store), shelf).await?;
+        let statements = Statements::prepare(&store).await?;
+        let writer = store.ids().uuid(store.clock().now());
+        let archive = Self { store, namespace: shelf, journal, statements, writer, latest: Mutex::default() };
+        archive.newest_catalog().await?;
+        Ok(archive)
+    }
+
+    /// Runs `ask` on the incidents that match `filter`.
+    async fn query<T>(&self, filter: &Filter, ask: impl FnOnce(&Query<'_>) -> T) -> Result<T, Error> {
+        let catalog = self.recent_catalog().await?;
+        let keyed = match &filter.key {
+            None => None,
+            Some(key) => Some(self.keyed(&catalog, key, usize::MAX).await?),
+        };
+        Ok(ask(&Query::new(&catalog.index, filter, keyed)))
+    }
+}
+
+#[async_trait]
+impl Archive for CassandraArchive {
+    async fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> Result<(), Error> {
+        let facets = incidents.iter().map(|closed| Facets::of(closed)).collect::<Result<Vec<_>, _>>()?;
+        self.put_incidents(incidents, facets).await
+    }
+
+    async fn get(&self, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error> {
+        self.get_incident(number).await
+    }
+
+    async fn by_key(&self, key: &DedupKey, max: usize) -> Result<Vec<IncidentNumber>, Error> {
+        let catalog = self.recent_catalog().await?;
+        self.keyed(&catalog, key, max).await
+    }
+
+    async fn rows(&self, filter: &Filter, sort: Sort, max: usize) -> Result<Vec<Row>, Error> {
+        self.query(filter, |query| query.rows(sort, max)).await
+    }
+
+    async fn latest(&self, services: &[ServiceId]) -> Result<BTreeMap<ServiceId, Timestamp>, Error> {
+        self.query(&Filter::default(), |query| query.latest(services)).await
+    }
+
+    async fn count(&self, filter: &Filter) -> Result<u64, Error> {
+        self.query(filter, |query| query.count()).await
+    }
+
+    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
+        self.store_events(events).await
+    }
+
+    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
+        self.read_event(address).await
+    }
+
+    async fn expire(&self, before: Timestamp, max: usize) -> Result<u64, Error> {
+        self.expire_both(before, max).await
+    }
+}

@@ -1,0 +1,28 @@
+//! Inspects a cluster without rejecting it, to report everything that is wrong, not only the first problem.
+
+use std::sync::Arc;
+
+use pd_base::clock::Clock;
+
+use super::error::OpenError;
+use super::node::{Report, Risk};
+use super::open::{check_schema, read_report, risks};
+use super::session::{Access, connect};
+
+#[derive(Debug)]
+pub struct Examined {
+    pub report: Arc<Report>,
+    /// What is wrong with the keyspace and its tables; `None`: nothing.
+    pub schema: Option<OpenError>,
+    /// The addresses of unsafe nodes, each with its worst risk.
+    pub risks: Vec<(String, Risk)>,
+}
+
+pub async fn examine(access: &Access, clock: &dyn Clock) -> Result<Examined, OpenError> {
+    let session = connect(access).await?;
+    let schema = check_schema(&session, access).await.err();
+    let report = read_report(&session, clock, &access.url.keyspace).await;
+    let risks = risks(&report, access.cassandra.commitlog_sync);
+    let risks = risks.map(|(node, risk)| (node.address.clone(), risk)).collect();
+    Ok(Examined { report: Arc::new(report), schema, risks })
+}

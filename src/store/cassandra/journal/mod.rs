@@ -1,0 +1,157 @@
+//! Journals on a Cassandra cluster: a partition for each segment, and one conditional write for each append.
+//!
+//! # How the promises are kept
+//!
+//! - **A slot is written once**: an append is an update on the condition that the slot and the segment's seal are
+//!   empty. If it is refused, the answer carries the entry that is there.
+//! - **No holes**: from what it has read, appended or been refused, a handle knows a slot of each journal below which
+//!   all are written. It queries the store only for an append beyond that.
+//! - **Truncation and closing** seal a segment in one conditional batch with the deletion of its rows, and leave a row
+//!   after its last slot that says how it ended. So the one statement by which a follower reads new entries also tells
+//!   it that nothing more will come, or that it is too late. It never mistakes a truncated segment for a quiet one, and
+//!   never reads over deleted rows, as it starts in the segment that is being written.
+//! - **`first`** is the first segment that is not marked as truncated. The table `journals` holds a lower bound of it
+//!   for each journal, written after the segments are sealed, so that few segments have to be checked. The marks stay
+//!   for ever: some 100 bytes for each 256 entries. An expired one would let a late append into a truncated slot.
+//! - **Reads are at a quorum, with read repair**, so nobody sees an entry come and go. An append that was decided but
+//!   not completed is invisible, until the next conditional write in its segment completes it.
+
+mod append;
+mod extent;
+mod extent_cache;
+mod read;
+mod registry;
+mod segment;
+mod snapshots;
+mod statements;
+mod truncate;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+
+use self::extent_cache::ExtentCache;
+use self::statements::Statements;
+use crate::cassandra::{self, Failure, OpenError, Store};
+use crate::journal::{
+    AppendResult, Entry, Error, Extent, FailureKind, JournalName, JournalStore, ReadResult, Seq, Snapshot,
+};
+
+/// A set of journals in a keyspace, separate from all others.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Namespace(pub i32);
+
+impl Namespace {
+    /// Doors and stages.
+    pub const JOURNALS: Namespace = Namespace(0);
+    /// The archive's index.
+    pub const ARCHIVE: Namespace = Namespace(1);
+    /// Written to test the store, and dropped again.
+    pub const SCRATCH: Namespace = Namespace(2);
+}
+
+/// The journals of a keyspace. Clones share what they know of the journals.
+#[derive(Clone, Debug)]
+pub struct CassandraJournalStore {
+    store: Arc<Store>,
+    namespace: Namespace,
+    statements: Arc<Statements>,
+    extents: Arc<ExtentCache>,
+}
+
+impl CassandraJournalStore {
+    pub async fn open(store: Arc<Store>, shelf: Namespace) -> Result<Self, OpenError> {
+        let statements = Arc::new(Statements::prepare(&store).await?);
+        Ok(Self { store, namespace: shelf, statements, extents: Arc::default() })
+    }
+
+    /// A journal's key in the tables that all namespaces share.
+    fn key(&self, log: &JournalName) -> String {
+        format!("{}:{log}", self.namespace.0)
+    }
+
+    /// Makes an empty journal start at `first`, as if everything below had been written and truncated. Idempotent.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if it starts elsewhere and has entries, is closed, or `first` does not start a segment.
+    pub async fn begin_at(&self, log: &JournalName, first: Seq) -> Result<(), Error> {
+        self.start_at(log, first).await
+    }
+
+    pub fn store(&self) -> &Arc<Store> {
+        &self.store
+    }
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        let outcome = match failure.kind {
+            cassandra::FailureKind::NotDone => FailureKind::NotDone,
+            cassandra::FailureKind::Unknown => FailureKind::Unknown,
+        };
+        match failure {
+            Failure { retryable: false, reason, kind: cassandra::FailureKind::Unknown } => {
+                Self::Damaged(reason)
+            }
+            Failure { reason, .. } => Self::Unavailable { reason, kind: outcome },
+        }
+    }
+}
+
+#[async_trait]
+impl JournalStore for CassandraJournalStore {
+    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
+        self.append_entry(log, at, entry).await
+    }
+
+    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
+        self.read_run(log, from, bytes_max).await
+    }
+
+    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
+        self.find_extent(log).await
+    }
+
+    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
+        self.registered().await
+    }
+
+    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
+        self.truncate_segments(log, below).await
+    }
+
+    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
+        self.seal_tail(log).await
+    }
+
+    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
+        self.drop_journal(log).await
+    }
+
+    async fn put_snapshot_part(
+        &self,
+        log: &JournalName,
+        at: Seq,
+        part: u32,
+        bytes: Bytes,
+    ) -> Result<(), Error> {
+        self.put_part(log, at, part, bytes).await
+    }
+
+    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
+        self.seal_parts(log, snapshot).await
+    }
+
+    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
+        self.sealed_snapshots(log).await
+    }
+
+    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
+        self.sealed_part(log, at, part).await
+    }
+
+    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
+        self.drop_parts(log, below).await
+    }
+}

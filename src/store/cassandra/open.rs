@@ -1,0 +1,221 @@
+//! Opens a store, after a check of its tables and nodes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::SharedClock;
+use pd_base::config::CommitlogSync;
+use pd_base::ids::SharedIds;
+use scylla::client::session::Session;
+use tokio::sync::watch;
+
+use super::call::Caller;
+use super::error::{Failure, OpenError};
+use super::init::{Keyspace, Replication, altered, keyspace_of, missing, nodes, tables_of};
+use super::node::{Node, Report, Risk, query_nodes};
+use super::route::{IsolatedDatacenter, order};
+use super::session::{Access, connect};
+
+/// How often the nodes are queried.
+const WATCH_EVERY: Duration = Duration::from_secs(30);
+
+/// A keyspace that was checked. Journals and archives are opened on it; they share its session and its budget.
+#[derive(Debug)]
+pub struct Store {
+    session: Session,
+    keyspace: String,
+    allowed: CommitlogSync,
+    preferred: Option<String>,
+    pub(super) caller: Caller,
+    report: watch::Sender<Arc<Report>>,
+}
+
+impl Store {
+    /// Connects, and checks the tables and every node that answers. A node that is down is checked by
+    /// [`watch_nodes`](Self::watch_nodes) when it is back; until then it only reduces the margin.
+    ///
+    /// # Errors
+    /// If it cannot be reached, has no such tables, or has an unsafe node.
+    pub async fn open(access: &Access, clock: SharedClock, ids: SharedIds) -> Result<Arc<Self>, OpenError> {
+        let session = connect(access).await?;
+        let store = access.url.to_string();
+        if let Some(wanted) = &access.url.datacenter {
+            let known = nodes(&session);
+            if !known.contains_key(wanted) {
+                return Err(OpenError::NoDatacenter { store, known: known.into_keys().collect() });
+            }
+        }
+        check_schema(&session, access).await?;
+        let report = read_report(&session, clock.as_ref(), &access.url.keyspace).await;
+        let allowed = access.cassandra.commitlog_sync;
+        if let Some((node, risk)) = risks(&report, allowed).next() {
+            return Err(OpenError::Node { store, node: node.address.clone(), risk });
+        }
+        warn_about_nodes(&report);
+        let caller = Caller::new(store, order(access.url.datacenter.as_deref()), clock, ids);
+        caller.variants.learn(&report);
+        Ok(Arc::new(Self {
+            preferred: access.url.datacenter.clone(),
+            keyspace: access.url.keyspace.clone(),
+            caller,
+            session,
+            allowed,
+            report: watch::Sender::new(Arc::new(report)),
+        }))
+    }
+
+    /// Queries the nodes every half minute, for as long as it is polled. An unsafe node that has joined since is
+    /// logged; it is in the report, too.
+    pub async fn watch_nodes(&self) {
+        loop {
+            self.caller.clock.sleep(WATCH_EVERY).await;
+            let report = self.refresh_report().await;
+            for (node, risk) in risks(&report, self.allowed) {
+                tracing::error!(store = self.name(), node = node.address, %risk, "unsafe node");
+            }
+        }
+    }
+
+    /// Queries the nodes now, and publishes the report.
+    pub async fn refresh_report(&self) -> Arc<Report> {
+        let report = Arc::new(read_report(&self.session, self.caller.clock.as_ref(), &self.keyspace).await);
+        self.caller.variants.learn(&report);
+        self.report.send_replace(Arc::clone(&report));
+        report
+    }
+
+    /// The last report; nodes that are treated as unreachable have no answer in it.
+    pub fn report(&self) -> Arc<Report> {
+        let report = self.report.borrow().clone();
+        let gone = self.caller.isolated.borrow().clone();
+        match gone {
+            Some(gone) => Arc::new(report.without(&gone.datacenter)),
+            None => report,
+        }
+    }
+
+    /// Treats the nodes of this datacenter as unreachable, as if they had been cut off now: statements to them are not
+    /// answered until that would have been noticed; from then on other nodes are used. `None`: of none. The replicas
+    /// there still take part in the statements of other nodes.
+    pub fn isolate_datacenter(&self, datacenter: Option<&str>) {
+        let since = self.caller.clock.monotonic();
+        let gone = datacenter.map(|name| Arc::new(IsolatedDatacenter { datacenter: name.to_owned(), since }));
+        self.caller.isolated.send_replace(gone);
+    }
+
+    /// The preferred datacenter, and the names of all.
+    pub fn datacenters(&self) -> (Option<String>, BTreeSet<String>) {
+        let names = self.report.borrow().nodes.iter().map(|node| node.datacenter.clone()).collect();
+        (self.preferred.clone(), names)
+    }
+
+    /// The unsafe nodes of a report.
+    pub fn risks<'a>(&self, report: &'a Report) -> impl Iterator<Item = (&'a Node, Risk)> + use<'a> {
+        risks(report, self.allowed)
+    }
+
+    /// p99 of the last writes; zero before the first.
+    pub fn write_p99(&self) -> Duration {
+        self.caller.writes.lock().percentile(99)
+    }
+
+    /// Median of the last writes; zero before the first.
+    pub fn write_p50(&self) -> Duration {
+        self.caller.writes.lock().percentile(50)
+    }
+
+    /// p99 of the last reads; zero before the first.
+    pub fn read_p99(&self) -> Duration {
+        self.caller.reads.lock().percentile(99)
+    }
+
+    /// Makes retries and hedges free from now on, to see what the budget is for.
+    pub fn lift_budget(&self) {
+        self.caller.budget.lift();
+    }
+
+    /// The remaining share of the budget for retries and hedges, from 0 to 1.
+    pub fn budget_remaining(&self) -> f64 {
+        self.caller.budget.remaining()
+    }
+
+    /// The store's address.
+    pub fn name(&self) -> &str {
+        &self.caller.name
+    }
+
+    pub(super) fn session(&self) -> &Session {
+        &self.session
+    }
+
+    pub(super) fn keyspace(&self) -> &str {
+        &self.keyspace
+    }
+
+    pub(crate) fn clock(&self) -> &SharedClock {
+        &self.caller.clock
+    }
+
+    pub(crate) fn ids(&self) -> &SharedIds {
+        &self.caller.ids
+    }
+}
+
+pub(super) async fn check_schema(session: &Session, access: &Access) -> Result<(), OpenError> {
+    let (store, keyspace) = (access.url.to_string(), access.url.keyspace.as_str());
+    let failed = |reason: Box<dyn std::error::Error + Send + Sync>| OpenError::Failed {
+        store: store.clone(),
+        failure: Failure { reason: reason.to_string(), kind: super::FailureKind::NotDone, retryable: true },
+    };
+    match keyspace_of(session, keyspace).await.map_err(&failed)? {
+        None => return Err(OpenError::NoSchema { store, missing: format!("keyspace `{keyspace}`") }),
+        Some(Keyspace { durable: false, .. }) if access.cassandra.commitlog_sync != CommitlogSync::Any => {
+            return Err(OpenError::Volatile { store, keyspace: keyspace.to_owned() });
+        }
+        Some(_) => {}
+    }
+    let present = tables_of(session, keyspace).await.map_err(&failed)?;
+    if let Some(difference) = altered(&present) {
+        return Err(OpenError::OtherSchema { store, difference });
+    }
+    match missing(&present) {
+        Some(table) => Err(OpenError::NoSchema { store, missing: format!("table `{table}`") }),
+        None => Ok(()),
+    }
+}
+
+pub(super) async fn read_report(
+    session: &Session,
+    clock: &dyn pd_base::clock::Clock,
+    keyspace: &str,
+) -> Report {
+    let nodes = query_nodes(session, clock).await;
+    let listed = keyspace_of(session, keyspace).await.ok().flatten();
+    let replication = listed.and_then(|it| Replication::listed(&it.replication));
+    let schema_agrees = session.check_schema_agreement().await.is_ok_and(|version| version.is_some());
+    Report { nodes, replication, schema_agrees }
+}
+
+pub(super) fn risks(
+    report: &Report,
+    allowed: CommitlogSync,
+) -> impl Iterator<Item = (&Node, Risk)> + use<'_> {
+    report.nodes.iter().filter_map(move |node| Some((node, node.info.as_ref()?.risk(allowed)?)))
+}
+
+fn warn_about_nodes(report: &Report) {
+    for node in &report.nodes {
+        match &node.info {
+            Some(said) if said.paxos != "v2" => tracing::warn!(
+                node = node.address,
+                paxos_variant = said.paxos,
+                "set `paxos_variant: v2` in cassandra.yaml: an append then takes two round trips less"
+            ),
+            Some(_) => {}
+            None => {
+                tracing::warn!(node = node.address, "this node does not answer; it is checked when it does")
+            }
+        }
+    }
+}

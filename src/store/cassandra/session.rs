@@ -1,0 +1,132 @@
+//! The driver's session, configured as a store needs it.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::config::{Cassandra, CassandraUrl};
+use pd_base::encoding;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use scylla::client::PoolSize;
+use scylla::client::execution_profile::ExecutionProfile;
+use scylla::client::session::Session;
+use scylla::client::session_builder::SessionBuilder;
+use scylla::frame::types::{Consistency, SerialConsistency};
+use scylla::policies::retry::FallthroughRetryPolicy;
+
+use super::error::OpenError;
+use super::route::order;
+
+/// Consistency of every statement: a majority of all replicas, wherever they are.
+pub(super) const CONSISTENCY: Consistency = Consistency::Quorum;
+/// Consistency of conditional statements: the replicas of all datacenters decide.
+pub(super) const SERIAL: SerialConsistency = SerialConsistency::Serial;
+
+/// Time limit for one attempt.
+pub(super) const REQUEST_MAX: Duration = Duration::from_secs(3);
+/// A node that has been silent for this long is probed,
+const KEEPALIVE_EVERY: Duration = Duration::from_secs(1);
+/// and has this long to answer. After that its connections are closed, and other nodes are used.
+const KEEPALIVE_MAX: Duration = Duration::from_secs(2);
+/// Time until a silent node is noticed.
+pub(super) const SILENCE_MAX: Duration = KEEPALIVE_EVERY.saturating_add(KEEPALIVE_MAX);
+const CONNECTING_MAX: Duration = Duration::from_secs(3);
+/// Connections to each node: one is free while another carries a large body.
+const CONNECTIONS: std::num::NonZeroUsize = std::num::NonZeroUsize::new(2).expect("two is not zero");
+
+#[derive(Clone, Debug)]
+pub struct Access {
+    /// Contact points, keyspace, preferred datacenter.
+    pub url: CassandraUrl,
+    /// Credentials, TLS, and what is required of the nodes.
+    pub cassandra: Cassandra,
+}
+
+/// Connects to the cluster, whether or not it has the keyspace.
+pub async fn connect(access: &Access) -> Result<Session, OpenError> {
+    let url = &access.url;
+    let known = url.hosts.iter().map(|(host, port)| match host.contains(':') {
+        true => format!("[{host}]:{port}"),
+        false => format!("{host}:{port}"),
+    });
+    let mut builder = SessionBuilder::new()
+        .known_nodes(known)
+        .default_execution_profile_handle(profile(url.datacenter.as_deref()).into_handle())
+        .pool_size(PoolSize::PerHost(CONNECTIONS))
+        .connection_timeout(CONNECTING_MAX)
+        .keepalive_interval(KEEPALIVE_EVERY)
+        .keepalive_timeout(KEEPALIVE_MAX)
+        .tcp_nodelay(true)
+        .fetch_full_schema_metadata(false)
+        .tls_context(tls(&access.cassandra)?);
+    if let Some((user, file)) = &access.cassandra.login {
+        let password = encoding::read_file(file).map_err(|error| file_error(file, error))?;
+        builder = builder.user(user, password.trim());
+    }
+    builder
+        .build()
+        .await
+        .map_err(|error| OpenError::Unreachable { store: url.to_string(), reason: error.to_string() })
+}
+
+/// The driver neither retries nor hedges: one layer does, and it has a budget.
+fn profile(datacenter: Option<&str>) -> ExecutionProfile {
+    ExecutionProfile::builder()
+        .consistency(CONSISTENCY)
+        .serial_consistency(Some(SERIAL))
+        .request_timeout(Some(REQUEST_MAX))
+        .load_balancing_policy(order(datacenter))
+        .retry_policy(Arc::new(FallthroughRetryPolicy::new()))
+        .speculative_execution_policy(None)
+        .build()
+}
+
+fn tls(cassandra: &Cassandra) -> Result<Option<Arc<rustls::ClientConfig>>, OpenError> {
+    let Some(ca) = &cassandra.ca else { return Ok(None) };
+    let mut roots = rustls::RootCertStore::empty();
+    for certificate in certificates(ca)? {
+        roots.add(certificate).map_err(|error| file_error(ca, error))?;
+    }
+    let config = rustls::ClientConfig::builder().with_root_certificates(roots);
+    let config = match &cassandra.identity {
+        None => config.with_no_client_auth(),
+        Some((cert, key)) => {
+            let chain = certificates(cert)?;
+            let private = PrivateKeyDer::from_pem_file(key).map_err(|error| file_error(key, error))?;
+            config.with_client_auth_cert(chain, private).map_err(|error| file_error(cert, error))?
+        }
+    };
+    Ok(Some(Arc::new(config)))
+}
+
+fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, OpenError> {
+    let found = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    match found.map_err(|error| file_error(path, error))? {
+        none if none.is_empty() => Err(file_error(path, "there is no certificate in it")),
+        some => Ok(some),
+    }
+}
+
+fn file_error(path: &Path, reason: impl ToString) -> OpenError {
+    OpenError::File { path: path.to_owned(), reason: reason.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_datacenter_decides_alone_and_the_driver_repeats_nothing() {
+        for datacenter in [None, Some("dc1")] {
+            let profile = profile(datacenter);
+            assert_eq!(profile.get_consistency(), Consistency::Quorum);
+            assert_eq!(profile.get_serial_consistency(), Some(SerialConsistency::Serial));
+            assert_eq!(profile.get_request_timeout(), Some(REQUEST_MAX));
+            assert!(profile.get_speculative_execution_policy().is_none());
+            assert!(format!("{:?}", profile.get_retry_policy()).contains("Fallthrough"));
+            let order = format!("{:?}", profile.get_load_balancing_policy());
+            assert!(datacenter.is_none() || order.contains("permit_dc_failover: true"), "{order}");
+        }
+    }
+}

@@ -1,0 +1,258 @@
+//! The archive in an SQLite file of its own: one thread writes, two read, and lists come from an index in memory.
+
+mod error;
+
+mod reader;
+mod schema;
+mod writer;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use tokio::sync::{mpsc, oneshot, watch};
+
+pub use self::error::OpenError;
+use pd_base::clock::{SharedClock, within};
+use pd_base::disk;
+use pd_base::lockfile::{LockError, Lockfile};
+use pd_base::mutex::Mutex;
+use pd_base::time::Timestamp;
+use pd_domain::event::{DedupKey, EventAddress};
+use pd_domain::id::{IncidentNumber, ServiceId};
+use pd_domain::incident::{ClosedIncident, StoredEvent};
+
+use self::error::{ended, from_sqlite, too_slow};
+use self::writer::{Job, Work, Writer};
+use crate::archive::facets::Facets;
+use crate::archive::index::Index;
+use crate::archive::query::Query;
+use crate::archive::{Archive, Filter, Row, Sort};
+use crate::journal::{Error, FailureKind};
+use crate::sqlite::{self, OnFatal};
+
+/// Maximum number of waiting writes; further callers wait.
+const JOBS_MAX: usize = 64;
+/// Maximum number of waiting reads; further callers wait.
+const READS_MAX: usize = 256;
+/// Reading threads: a slow read must not delay all others.
+const READERS: usize = 2;
+/// Time limit for a call, including the time in the queue.
+const CALL_MAX: Duration = Duration::from_secs(30);
+
+/// An archive in an SQLite file. Dropping it ends its threads, after they have finished what they are doing.
+#[derive(Debug)]
+pub struct SqliteArchive {
+    path: PathBuf,
+    clock: SharedClock,
+    /// Taken when dropped: the threads end without their queues.
+    senders: Option<Senders>,
+    index: watch::Receiver<Arc<Index>>,
+    threads: Vec<JoinHandle<()>>,
+    /// Held for as long as the index in memory has to match the file.
+    _lock: Lockfile,
+}
+
+#[derive(Debug)]
+struct Senders {
+    jobs: mpsc::Sender<Job>,
+    reads: mpsc::Sender<sqlite::Query>,
+}
+
+impl SqliteArchive {
+    /// Opens or creates the file, and reads its index: some hundred milliseconds for a million incidents. Blocks.
+    pub fn open(path: &Path, clock: SharedClock) -> Result<Self, OpenError> {
+        Self::open_with(path, clock, Arc::new(|_| ()))
+    }
+
+    /// Like [`open`](Self::open). `on_fatal` is called after a commit that leaves the state of the disk unknown; if it
+    /// returns, all writes fail until the file is opened again.
+    pub fn open_with(path: &Path, clock: SharedClock, on_fatal: OnFatal) -> Result<Self, OpenError> {
+        let lock = lock(path)?;
+        disk::sync_wal(path).map_err(OpenError::Log)?;
+        let connection = schema::open_writer(path)?;
+        let (published, index) = watch::channel(Arc::new(reader::load(&connection)?));
+        let (jobs, jobs_receiver) = mpsc::channel(JOBS_MAX);
+        let (reads, reads_receiver) = mpsc::channel(READS_MAX);
+        let writer = Writer::new(connection, published, on_fatal, disk::parent_dir(path).to_owned());
+        let mut threads = vec![spawn("archive-writer", move || writer.run(jobs_receiver))?];
+        let waiting = Arc::new(Mutex::new(reads_receiver));
+        for _ in 0..READERS {
+            let (connection, waiting) = (schema::open_reader(path)?, waiting.clone());
+            threads.push(spawn("archive-reader", move || sqlite::run_queries(&connection, &waiting))?);
+        }
+        let senders = Some(Senders { jobs, reads });
+        Ok(Self { path: path.to_owned(), clock, senders, index, threads, _lock: lock })
+    }
+
+    /// Copies the archive, as of one moment, to `path`, synced, while it stays in use. The file must not exist.
+    pub async fn backup_to(&self, path: &Path) -> Result<(), Error> {
+        let (from, to) = (self.path.clone(), path.to_owned());
+        let copied = tokio::task::spawn_blocking(move || copy_file(&from, &to)).await;
+        copied.unwrap_or_else(|ended| Err(Error::unavailable(ended, FailureKind::Unknown)))
+    }
+
+    async fn write(&self, work: Work) -> Result<u64, Error> {
+        let call = async {
+            let (reply, answer) = oneshot::channel();
+            self.senders()?.jobs.send(Job { work, reply }).await.map_err(|_| ended())?;
+            answer.await.map_err(|_| ended())?
+        };
+        within(self.clock.as_ref(), CALL_MAX, call).await.ok_or_else(|| too_slow(CALL_MAX))?
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&rusqlite::Connection) -> Result<T, rusqlite::Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let call = async {
+            let (reply, answer) = oneshot::channel();
+            let read: sqlite::Query = Box::new(move |connection| {
+                let answer = read(connection).map_err(|error| from_sqlite(&error, FailureKind::NotDone));
+                // The caller may have stopped waiting.
+                let _gone = reply.send(answer);
+            });
+            self.senders()?.reads.send(read).await.map_err(|_| ended())?;
+            answer.await.map_err(|_| ended())?
+        };
+        within(self.clock.as_ref(), CALL_MAX, call).await.ok_or_else(|| too_slow(CALL_MAX))?
+    }
+
+    /// Runs `ask` on the incidents that match `filter`.
+    async fn query<T: Send + 'static>(
+        &self,
+        filter: &Filter,
+        ask: impl FnOnce(&Query<'_>) -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let filter = filter.clone();
+        let index = self.index.borrow().clone();
+        self.read(move |connection| {
+            let keyed =
+                filter.key.as_ref().map(|key| reader::by_key(connection, key, usize::MAX)).transpose()?;
+            Ok(ask(&Query::new(&index, &filter, keyed)))
+        })
+        .await
+    }
+
+    fn senders(&self) -> Result<&Senders, Error> {
+        self.senders.as_ref().ok_or_else(ended)
+    }
+}
+
+impl Drop for SqliteArchive {
+    fn drop(&mut self) {
+        self.senders = None;
+        for thread in self.threads.drain(..) {
+            if thread.join().is_err() {
+                tracing::error!("a thread of the archive had panicked");
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl Archive for SqliteArchive {
+    async fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> Result<(), Error> {
+        if incidents.is_empty() {
+            return Ok(());
+        }
+        let rows = incidents.iter().map(|closed| row(closed)).collect::<Result<Vec<_>, _>>()?;
+        self.write(Work::Put(rows)).await.map(drop)
+    }
+
+    async fn get(&self, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error> {
+        let Some(body) = self.read(move |connection| reader::document(connection, number)).await? else {
+            return Ok(None);
+        };
+        let document = serde_json::from_slice(&body);
+        document.map(Some).map_err(|error| Error::Damaged(format!("the archived incident {number}: {error}")))
+    }
+
+    async fn by_key(&self, key: &DedupKey, max: usize) -> Result<Vec<IncidentNumber>, Error> {
+        let key = key.clone();
+        self.read(move |connection| reader::by_key(connection, &key, max)).await
+    }
+
+    async fn rows(&self, filter: &Filter, sort: Sort, max: usize) -> Result<Vec<Row>, Error> {
+        self.query(filter, move |query| query.rows(sort, max)).await
+    }
+
+    async fn latest(&self, services: &[ServiceId]) -> Result<BTreeMap<ServiceId, Timestamp>, Error> {
+        let (filter, services) = (Filter::default(), services.to_vec());
+        self.query(&filter, move |query| query.latest(&services)).await
+    }
+
+    async fn count(&self, filter: &Filter) -> Result<u64, Error> {
+        self.query(filter, |query| query.count()).await
+    }
+
+    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
+        if events.is_empty() {
+            return Ok(());
+        }
+        for StoredEvent { address, .. } in &events {
+            stored(address.seq).map_err(|error| Error::Invalid(format!("event {address}: {error}")))?;
+        }
+        self.write(Work::Events(events)).await.map(drop)
+    }
+
+    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
+        self.read(move |connection| reader::event(connection, address)).await
+    }
+
+    async fn expire(&self, before: Timestamp, max: usize) -> Result<u64, Error> {
+        self.write(Work::Expire { before, max }).await
+    }
+}
+
+/// What is written of an incident. Built by the caller, so that the writer only writes, and rejects nothing.
+fn row(closed: &ClosedIncident) -> Result<(Facets, Vec<u8>), Error> {
+    let facets = Facets::of(closed)?;
+    let invalid = |error: String| Error::Invalid(format!("incident {}: {error}", facets.number));
+    stored(facets.number.0).map_err(|error| invalid(error.to_string()))?;
+    let body = serde_json::to_vec(closed).map_err(|error| invalid(error.to_string()))?;
+    Ok((facets, body))
+}
+
+fn lock(path: &Path) -> Result<Lockfile, OpenError> {
+    let path = disk::with_suffix(path, ".lock");
+    Lockfile::acquire(&path).map_err(|refused| match refused {
+        LockError::Held(_) => OpenError::InUse(path),
+        LockError::Io(source) => OpenError::Lock { path, source },
+    })
+}
+
+fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, OpenError> {
+    std::thread::Builder::new().name(name.to_owned()).spawn(run).map_err(OpenError::Thread)
+}
+
+/// Copies the archive in the file `from`, which another process may have open, like [`SqliteArchive::backup_to`].
+/// Blocks.
+pub fn copy_file(from: &Path, to: &Path) -> Result<(), Error> {
+    if to.exists() {
+        return Err(Error::Invalid(format!("`{}` exists already", to.display())));
+    }
+    let text = to.to_str().ok_or_else(|| Error::Invalid(format!("`{}` is not UTF-8", to.display())))?;
+    let done = schema::open_reader(from).and_then(|connection| {
+        connection.pragma_update(None, "query_only", false)?;
+        connection.execute("VACUUM INTO ?1", [text])
+    });
+    done.map_err(|error| from_sqlite(&error, FailureKind::Unknown))?;
+    // SQLite syncs neither the file that it writes this way, nor its name.
+    for path in [to, disk::parent_dir(to)] {
+        let synced = File::open(path).and_then(|file| file.sync_all());
+        synced.map_err(|error| {
+            Error::unavailable(format!("syncing `{}`: {error}", path.display()), FailureKind::Unknown)
+        })?;
+    }
+    Ok(())
+}
+
+/// A number as SQLite stores it.
+fn stored(number: u64) -> Result<i64, rusqlite::Error> {
+    i64::try_from(number).map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))
+}

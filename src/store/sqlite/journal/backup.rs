@@ -1,0 +1,105 @@
+//! Copies a store while it is in use.
+
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use pd_base::disk;
+use rusqlite::Connection;
+use rusqlite::backup::{Backup, StepResult};
+use tokio::sync::oneshot;
+
+use super::{SqliteStore, open};
+
+/// Pages copied in one step: 4 MiB.
+const STEP_PAGES: i32 = (4 << 20) / super::PAGE_BYTES as i32;
+
+/// Pause after each step, so that a copy never has the disk to itself.
+const PAUSE: Duration = Duration::from_millis(5);
+
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    #[error("{0} exists: choose another name")]
+    Exists(PathBuf),
+    #[error("cannot write {path}: {source}")]
+    Io { path: PathBuf, source: io::Error },
+    #[error("cannot copy to {path}: {source}")]
+    Sqlite { path: PathBuf, source: rusqlite::Error },
+    /// The copy was read back and is damaged; it was removed.
+    #[error("the copy in {path} is damaged: {reason}")]
+    Damaged { path: PathBuf, reason: String },
+    /// The copying thread has panicked.
+    #[error("the copy was not finished")]
+    Stopped,
+}
+
+impl SqliteStore {
+    /// Copies the store, as of one moment, into the new file `to`, which is synced and checked before it appears under
+    /// that name. Writes continue meanwhile; the log cannot restart until the copy is done.
+    pub async fn backup_to(&self, to: impl AsRef<Path>) -> Result<(), BackupError> {
+        let (from, to) = (self.path.clone(), to.as_ref().to_owned());
+        let (reply, answer) = oneshot::channel();
+        let io = { |source| BackupError::Io { path: to.clone(), source } };
+        let thread = std::thread::Builder::new().name("pd-backup".to_owned());
+        let destination = to.clone();
+        thread.spawn(move || drop(reply.send(copy_file(&from, &destination)))).map_err(io)?;
+        answer.await.map_err(|_| BackupError::Stopped)?
+    }
+}
+
+/// Copies the store in `from`, which another process may have open, like [`SqliteStore::backup_to`]. Blocks.
+pub fn copy_file(from: &Path, to: &Path) -> Result<(), BackupError> {
+    let failed = |source| BackupError::Sqlite { path: to.to_owned(), source };
+    let source = open::read_only(from).map_err(failed)?;
+    // A transaction around all steps: otherwise each commit of the writer would start the copy again.
+    let moment = source.unchecked_transaction().map_err(failed)?;
+    moment.query_row("SELECT count(*) FROM log", [], |_| Ok(())).map_err(failed)?;
+    copy_connection(&moment, to)
+}
+
+/// Copies what `moment` sees, which is in a transaction.
+pub(super) fn copy_connection(moment: &Connection, to: &Path) -> Result<(), BackupError> {
+    if to.exists() {
+        return Err(BackupError::Exists(to.to_owned()));
+    }
+    let part = disk::with_suffix(to, ".part");
+    let copied = copy_pages(moment, &part).and_then(|()| publish(&part, to));
+    if copied.is_err() {
+        // The rest of a failed copy is useless; if it cannot be removed, the first error says more.
+        drop(std::fs::remove_file(&part));
+    }
+    copied
+}
+
+fn copy_pages(moment: &Connection, part: &Path) -> Result<(), BackupError> {
+    let failed = |source| BackupError::Sqlite { path: part.to_owned(), source };
+    match std::fs::remove_file(part) {
+        Err(source) if source.kind() != io::ErrorKind::NotFound => {
+            return Err(BackupError::Io { path: part.to_owned(), source });
+        }
+        _ => {}
+    }
+    let mut copy = Connection::open(part).map_err(failed)?;
+    step_through(moment, &mut copy).map_err(failed)?;
+    match open::quick_check(&copy).map_err(failed)? {
+        Some(reason) => Err(BackupError::Damaged { path: part.to_owned(), reason }),
+        None => Ok(()),
+    }
+}
+
+fn step_through(source: &Connection, copy: &mut Connection) -> Result<(), rusqlite::Error> {
+    let backup = Backup::new(source, copy)?;
+    while backup.step(STEP_PAGES)? != StepResult::Done {
+        std::thread::sleep(PAUSE);
+    }
+    Ok(())
+}
+
+/// Gives the copy its name, durably.
+fn publish(part: &Path, to: &Path) -> Result<(), BackupError> {
+    let io = |source| BackupError::Io { path: to.to_owned(), source };
+    File::open(part).and_then(|file| file.sync_all()).map_err(io)?;
+    std::fs::rename(part, to).map_err(io)?;
+    disk::sync_dir(disk::parent_dir(to)).map_err(io)
+}

@@ -1,0 +1,318 @@
+//! The embedded store: all journals and snapshots in one SQLite file.
+//!
+//! One thread writes. It takes whatever waits, for all journals, and commits it in one transaction with one sync, so
+//! that all share the cost of a commit. It keeps the journals' extents in memory and publishes them after each commit,
+//! so a follower that asks for entries that do not exist yet costs no disk access. Readers have connections of their
+//! own and read short pages. A checkpointer writes the log back meanwhile.
+
+mod backup;
+mod batch;
+mod checkpoint;
+mod error;
+mod examine;
+mod op;
+mod open;
+mod read_only_store;
+mod reader;
+mod schema;
+mod space;
+mod tables;
+mod writer;
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread::JoinHandle;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use pd_base::clock::SharedClock;
+use pd_base::disk;
+use pd_base::lockfile::Lockfile;
+use pd_base::mutex::Mutex;
+use rusqlite::Connection;
+use tokio::sync::{mpsc, oneshot, watch};
+
+use self::batch::{Batch, OpError};
+use self::error::{read_error, stopped};
+use self::op::{Op, Write};
+use self::tables::{JournalState, JournalStates};
+use self::writer::Writer;
+use crate::journal::{
+    AppendResult, Entry, Error, Extent, FailureKind, JournalName, JournalStore, ReadResult, Seq, Snapshot,
+};
+use crate::sqlite::{OnFatal, Query, run_queries};
+
+pub use self::backup::{BackupError, copy_file};
+pub use self::error::OpenError;
+pub use self::examine::{Examined, examine};
+pub use self::read_only_store::ReadOnlyStore;
+pub use self::space::Space;
+
+/// Page size of the file.
+const PAGE_BYTES: u32 = 16 << 10;
+
+/// Operations that may wait for the writer, and queries for the readers; further callers wait.
+const QUEUE: usize = 256;
+
+const READERS: usize = 2;
+
+#[derive(Clone)]
+pub struct Options {
+    /// Maximum size of the file: beyond it writes fail with [`Error::NoSpace`].
+    pub bytes_max: Option<u64>,
+    /// Called with the reason when a commit failed and the state of the disk is unknown (after a failed sync, reading
+    /// back proves nothing). It should end the process, and the default does. If it returns, all writes fail with
+    /// [`Error::Unavailable`] until the store is opened again.
+    pub on_fatal: OnFatal,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { bytes_max: None, on_fatal: Arc::new(|_| std::process::abort()) }
+    }
+}
+
+impl fmt::Debug for Options {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Options").field("bytes_max", &self.bytes_max).finish_non_exhaustive()
+    }
+}
+
+#[derive(Debug, Default)]
+struct Counters {
+    commits: AtomicU64,
+    /// Why the disk refused the last commit; `None`: it did not.
+    refused: Mutex<Option<String>>,
+}
+
+/// An open store. Dropping it waits for pending operations and releases the lock.
+///
+/// An operation may still be done after its future was dropped.
+#[derive(Debug)]
+pub struct SqliteStore {
+    path: PathBuf,
+    /// `None` only while dropping.
+    queues: Option<WorkerQueues>,
+    journals: watch::Receiver<JournalStates>,
+    counters: Arc<Counters>,
+    threads: Vec<JoinHandle<()>>,
+    /// Released after the threads have ended.
+    _lock: Lockfile,
+}
+
+#[derive(Debug)]
+struct WorkerQueues {
+    writer: mpsc::Sender<Op>,
+    readers: mpsc::Sender<Query>,
+}
+
+impl SqliteStore {
+    /// Opens the store in the file `path`, whose directory must exist, or creates it.
+    ///
+    /// Blocks while it reads the journals' extents, and while it recovers from an earlier crash.
+    pub fn open(path: impl AsRef<Path>, options: Options, clock: SharedClock) -> Result<Self, OpenError> {
+        let path = path.as_ref().to_owned();
+        let opened = open::open(&path, options.bytes_max)?;
+        let counters = Arc::new(Counters::default());
+        let (published, logs) = watch::channel(opened.journals);
+        let (writer, ops) = mpsc::channel(QUEUE);
+        let (readers, queries) = mpsc::channel(QUEUE);
+        let (wake, woken) = std::sync::mpsc::sync_channel(1);
+
+        let mut threads = Vec::new();
+        let queries = Arc::new(Mutex::new(queries));
+        for number in 0..READERS {
+            let (conn, queries) = (open::reader(&path)?, Arc::clone(&queries));
+            threads.push(spawn(&path, &format!("pd-read-{number}"), move || run_queries(&conn, &queries))?);
+        }
+        let (conn, to_writer) = (open::checkpointer(&path)?, writer.downgrade());
+        threads.push(spawn(&path, "pd-checkpoint", move || checkpoint::run(&conn, &woken, &to_writer))?);
+        let job = Writer {
+            conn: opened.writer,
+            ops,
+            published,
+            checkpoint: wake,
+            counters: Arc::clone(&counters),
+            clock,
+            dir: disk::parent_dir(&path).to_owned(),
+            on_fatal: options.on_fatal,
+        };
+        threads.push(spawn(&path, "pd-write", move || job.run())?);
+        Ok(Self {
+            path,
+            queues: Some(WorkerQueues { writer, readers }),
+            journals: logs,
+            counters,
+            threads,
+            _lock: opened.lock,
+        })
+    }
+
+    /// Makes an empty journal start at `first`, as if everything below had been written and truncated. Idempotent.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if it starts elsewhere and has entries, is closed, or `first` does not start a segment.
+    pub async fn begin_at(&self, log: &JournalName, first: Seq) -> Result<(), Error> {
+        self.write(log, 0, move |batch, log| batch.begin_at(log, first)).await
+    }
+
+    /// Transactions committed since the store was opened.
+    pub fn commits(&self) -> u64 {
+        self.counters.commits.load(Ordering::Relaxed)
+    }
+
+    /// Why the disk takes no writes. Costs nothing while commits succeed; after a refused one, each call tests whether
+    /// the disk takes writes again.
+    pub async fn refusal(&self) -> Result<Option<String>, Error> {
+        let Some(why) = self.counters.refused.lock().clone() else { return Ok(None) };
+        let folder = disk::parent_dir(&self.path).to_owned();
+        let tried = tokio::task::spawn_blocking(move || disk::unwritable_reason(&folder).is_some()).await;
+        if tried.map_err(|_| stopped(FailureKind::NotDone))? {
+            return Ok(Some(why));
+        }
+        *self.counters.refused.lock() = None;
+        Ok(None)
+    }
+
+    /// Sends an operation of about this many bytes to the writer, and waits until its result is durable.
+    async fn write<T: Send + 'static>(
+        &self,
+        log: &JournalName,
+        bytes: usize,
+        decide: impl FnOnce(&mut Batch<'_>, &JournalName) -> Result<T, OpError> + Send + 'static,
+    ) -> Result<T, Error> {
+        let (reply, answer) = oneshot::channel();
+        let log = log.clone();
+        let op = Op::Write(Write::new(bytes, reply, move |batch| decide(batch, &log)));
+        let queues = self.queues.as_ref().ok_or_else(|| stopped(FailureKind::NotDone))?;
+        queues.writer.send(op).await.map_err(|_| stopped(FailureKind::NotDone))?;
+        answer.await.map_err(|_| stopped(FailureKind::Unknown))?
+    }
+
+    async fn query<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Connection) -> Result<T, rusqlite::Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let (reply, answer) = oneshot::channel();
+        // Nobody may wait for the result any more.
+        let query: Query =
+            Box::new(move |conn| drop(reply.send(read(conn).map_err(|error| read_error(&error)))));
+        let queues = self.queues.as_ref().ok_or_else(|| stopped(FailureKind::NotDone))?;
+        queues.readers.send(query).await.map_err(|_| stopped(FailureKind::NotDone))?;
+        answer.await.map_err(|_| stopped(FailureKind::NotDone))?
+    }
+
+    /// The journal's state as of the last commit.
+    fn journal(&self, name: &JournalName) -> Option<JournalState> {
+        self.journals.borrow().get(name).copied()
+    }
+
+    /// Deletes truncated entries in small steps, so that appends get in between.
+    async fn sweep(&self, log: &JournalName) -> Result<(), Error> {
+        while self.write(log, 0, |batch, log| batch.sweep(log)).await? {}
+        Ok(())
+    }
+}
+
+fn spawn(path: &Path, name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, OpenError> {
+    let io = |source| OpenError::Io { path: path.to_owned(), source };
+    std::thread::Builder::new().name(name.to_owned()).spawn(work).map_err(io)
+}
+
+impl Drop for SqliteStore {
+    fn drop(&mut self) {
+        // The threads end without their queues; waiting for them keeps the lock until nothing more is written.
+        self.queues = None;
+        for thread in self.threads.drain(..) {
+            if thread.join().is_err() {
+                tracing::error!("a thread of the store has panicked");
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl JournalStore for SqliteStore {
+    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
+        self.write(log, entry.body.len(), move |batch, log| batch.append(log, at, &entry)).await
+    }
+
+    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
+        let Some(JournalState { id, extent, .. }) = self.journal(log) else {
+            return Ok(Extent::default().run(from, Vec::new()));
+        };
+        if from < extent.first {
+            return Ok(ReadResult::Truncated { first: extent.first });
+        }
+        if from >= extent.next {
+            return Ok(extent.run(from, Vec::new()));
+        }
+        let (first, entries) = self.query(move |conn| reader::run_of(conn, id, from, bytes_max)).await?;
+        if from < first {
+            return Ok(ReadResult::Truncated { first });
+        }
+        if entries.is_empty() {
+            return Err(reader::missing(log, from));
+        }
+        Ok(extent.run(from, entries))
+    }
+
+    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
+        Ok(self.journal(log).map_or_else(Extent::default, |log| log.extent))
+    }
+
+    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
+        Ok(tables::names(&self.journals.borrow()))
+    }
+
+    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
+        let first = self.write(log, 0, move |batch, log| batch.truncate(log, below)).await?;
+        self.sweep(log).await?;
+        Ok(first)
+    }
+
+    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
+        self.write(log, 0, |batch, log| batch.close(log)).await
+    }
+
+    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
+        self.write(log, 0, |batch, log| batch.drop_closed(log)).await?;
+        self.drop_snapshots(log, Seq(u64::MAX)).await?;
+        self.sweep(log).await
+    }
+
+    async fn put_snapshot_part(
+        &self,
+        log: &JournalName,
+        at: Seq,
+        part: u32,
+        bytes: Bytes,
+    ) -> Result<(), Error> {
+        self.write(log, bytes.len(), move |batch, log| batch.put_part(log, at, part, &bytes)).await
+    }
+
+    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
+        self.write(log, 0, move |batch, log| batch.seal_snapshot(log, &snapshot)).await
+    }
+
+    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
+        let Some(JournalState { id, .. }) = self.journal(log) else { return Ok(Vec::new()) };
+        self.query(move |conn| tables::snapshots(conn, id)).await
+    }
+
+    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
+        let Some(JournalState { id, .. }) = self.journal(log) else { return Ok(None) };
+        self.query(move |conn| {
+            let moment = conn.unchecked_transaction()?;
+            tables::sealed_part(&moment, id, at, part)
+        })
+        .await
+    }
+
+    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
+        while self.write(log, 0, move |batch, log| batch.drop_snapshots(log, below)).await? {}
+        Ok(())
+    }
+}

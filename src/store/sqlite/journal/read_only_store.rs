@@ -1,0 +1,116 @@
+//! Read-only access to a store, as of one moment, while another process may have it open.
+
+use std::path::{Path, PathBuf};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use pd_base::mutex::Mutex;
+use rusqlite::Connection;
+
+use super::backup::{self, BackupError};
+use super::error::{OpenError, read_error};
+use super::open;
+use super::tables::{self, JournalState, JournalStates};
+use crate::journal::{
+    AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot,
+};
+
+/// A store as of the moment at which it was opened. It takes no lock, and every write fails with [`Error::Invalid`].
+/// The store's log grows until this is dropped.
+#[derive(Debug)]
+pub struct ReadOnlyStore {
+    path: PathBuf,
+    journals: JournalStates,
+    /// In a transaction that began when the store was opened. Locked only during a read.
+    conn: Mutex<Connection>,
+}
+
+impl ReadOnlyStore {
+    /// Opens the store in the file `path`, which must exist. Blocks.
+    pub fn open(path: &Path) -> Result<Self, OpenError> {
+        let failed = |error| OpenError::of(path, error);
+        let conn = open::read_only(path).map_err(failed)?;
+        // The transaction's moment is that of the first statement that reads.
+        conn.execute_batch("BEGIN").map_err(failed)?;
+        let logs = tables::load_journals(&conn).map_err(failed)?;
+        let logs = logs.map_err(|reason| OpenError::Damaged { path: path.to_owned(), reason })?;
+        Ok(Self { path: path.to_owned(), journals: logs, conn: Mutex::new(conn) })
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Copies the store, as of this moment, into the new file `to`, synced and checked. Blocks.
+    pub fn copy_to(&self, to: &Path) -> Result<(), BackupError> {
+        backup::copy_connection(&self.conn.lock(), to)
+    }
+
+    fn read<T>(&self, read: impl FnOnce(&Connection) -> Result<T, rusqlite::Error>) -> Result<T, Error> {
+        read(&self.conn.lock()).map_err(|error| read_error(&error))
+    }
+}
+
+fn read_only<T>() -> Result<T, Error> {
+    Err(Error::Invalid("the store is open read-only".to_owned()))
+}
+
+#[async_trait]
+impl JournalStore for ReadOnlyStore {
+    async fn append(&self, _: &JournalName, _: Seq, _: Entry) -> Result<AppendResult, Error> {
+        read_only()
+    }
+
+    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
+        let Some(JournalState { id, extent, .. }) = self.journals.get(log).copied() else {
+            return Ok(Extent::default().run(from, Vec::new()));
+        };
+        if from < extent.first {
+            return Ok(ReadResult::Truncated { first: extent.first });
+        }
+        let entries = self.read(|conn| tables::run_from(conn, id, from, bytes_max))?;
+        Ok(extent.run(from, entries))
+    }
+
+    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
+        Ok(self.journals.get(log).map_or_else(Extent::default, |log| log.extent))
+    }
+
+    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
+        Ok(tables::names(&self.journals))
+    }
+
+    async fn truncate(&self, _: &JournalName, _: Seq) -> Result<Seq, Error> {
+        read_only()
+    }
+
+    async fn close(&self, _: &JournalName) -> Result<Seq, Error> {
+        read_only()
+    }
+
+    async fn drop_closed(&self, _: &JournalName) -> Result<(), Error> {
+        read_only()
+    }
+
+    async fn put_snapshot_part(&self, _: &JournalName, _: Seq, _: u32, _: Bytes) -> Result<(), Error> {
+        read_only()
+    }
+
+    async fn seal_snapshot(&self, _: &JournalName, _: Snapshot) -> Result<(), Error> {
+        read_only()
+    }
+
+    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
+        let Some(JournalState { id, .. }) = self.journals.get(log).copied() else { return Ok(Vec::new()) };
+        self.read(|conn| tables::snapshots(conn, id))
+    }
+
+    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
+        let Some(JournalState { id, .. }) = self.journals.get(log).copied() else { return Ok(None) };
+        self.read(|conn| tables::sealed_part(conn, id, at, part))
+    }
+
+    async fn drop_snapshots(&self, _: &JournalName, _: Seq) -> Result<(), Error> {
+        read_only()
+    }
+}

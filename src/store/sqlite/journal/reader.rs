@@ -1,0 +1,66 @@
+//! Queries about one moment. Each takes one short page, so none holds up the log for long.
+
+use rusqlite::Connection;
+
+use super::tables;
+use crate::journal::{Entry, Error, JournalName, Seq};
+
+/// Maximum size of the bodies in one page. A caller that wants more gets a shorter run, and reads again.
+const PAGE_BYTES_MAX: usize = 4 << 20;
+
+/// A run, and the first slot that is not truncated, both as of the same moment: a run that is read after a truncation,
+/// with an older bound, would look like "nothing new".
+pub(super) fn run_of(
+    conn: &Connection,
+    log: i64,
+    from: Seq,
+    bytes_max: usize,
+) -> Result<(Seq, Vec<Entry>), rusqlite::Error> {
+    let moment = conn.unchecked_transaction()?;
+    let first = tables::first_of(&moment, log)?;
+    let run = if from < first {
+        Vec::new()
+    } else {
+        tables::run_from(&moment, log, from, bytes_max.min(PAGE_BYTES_MAX))?
+    };
+    Ok((first, run))
+}
+
+/// The error of a run without an entry where there must be one.
+pub(super) fn missing(log: &JournalName, at: Seq) -> Error {
+    Error::Damaged(format!("slot {at} of journal {log} was written and is missing"))
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::sqlite::journal::schema;
+    use pd_base::time::Timestamp;
+
+    /// A query that waited while its slots were truncated must not return "nothing new".
+    #[test]
+    fn a_run_is_judged_by_its_own_moment() {
+        let mut conn = Connection::open_in_memory().unwrap();
+        schema::migrate(&mut conn).unwrap();
+        let log = tables::create_journal(&conn, &"a".parse().unwrap()).unwrap();
+        for at in 0..3 {
+            let (id, writer) = (uuid::Uuid::from_u128(at), uuid::Uuid::nil());
+            let entry = Entry { id, writer, at: Timestamp::EPOCH, format: 1, body: Bytes::from_static(b"x") };
+            tables::insert_entry(&conn, log, Seq(at.try_into().unwrap()), &entry).unwrap();
+        }
+        let read = |from| {
+            let (first, run) = run_of(&conn, log, Seq(from), 100).unwrap();
+            (first.0, run.len())
+        };
+        assert_eq!(read(0), (0, 3));
+        conn.execute("UPDATE log SET first = 2", []).unwrap();
+        assert_eq!(read(0), (2, 0), "truncated, and not deleted yet");
+        tables::sweep_entries(&conn, log, Seq(2), 9).unwrap();
+        assert_eq!(read(1), (2, 0), "deleted");
+        assert_eq!(read(2), (2, 1));
+    }
+}

@@ -1,0 +1,4 @@
+//! What several benchmarks need: load, and figures of the real server.
+
+pub mod load;
+pub mod server;

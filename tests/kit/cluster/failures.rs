@@ -1,0 +1,129 @@
+//! Breaking a cluster: nodes that die, freeze or lose unsynced data, and networks that lose packets.
+
+use std::sync::MutexGuard;
+use std::time::Duration;
+
+use super::cql::{self, Consistency};
+use super::network::Member;
+use super::node::Node;
+use super::{Cluster, Datacenter, NODES, START_TIMEOUT, STATEMENT_TIMEOUT};
+use crate::rig::poll;
+use crate::rig::power::Unsynced;
+
+/// How long a broken cluster may take to recover.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
+
+impl Cluster {
+    /// Kills these nodes with SIGKILL, and waits for their end.
+    pub fn kill(&self, nodes: &[u8]) {
+        self.for_each_node(nodes, Node::kill);
+    }
+
+    /// Freezes these nodes, whatever they are doing: connections stay open, and nothing answers.
+    pub fn freeze(&self, nodes: &[u8]) {
+        self.for_each_node(nodes, |node| node.freeze());
+    }
+
+    /// Thaws frozen nodes.
+    pub fn thaw(&self, nodes: &[u8]) {
+        self.for_each_node(nodes, |node| node.thaw());
+    }
+
+    /// Starts killed nodes, and waits until each of them serves clients.
+    pub fn start_nodes(&self, nodes: &[u8]) {
+        self.spawn_nodes(nodes);
+        for &number in nodes {
+            let mut lives = true;
+            let serves = poll(START_TIMEOUT, || {
+                std::thread::sleep(Duration::from_millis(100));
+                lives = self.lives(number);
+                let address = self.address(number);
+                !lives || cql::execute(address, "USE system", Consistency::One, STATEMENT_TIMEOUT).is_ok()
+            });
+            assert!(serves && lives, "node {number} did not come up\n{}", self.logs());
+        }
+    }
+
+    /// Starts killed nodes without waiting for them.
+    pub fn spawn_nodes(&self, nodes: &[u8]) {
+        self.for_each_node(nodes, |node| node.start(&self.supervisor));
+    }
+
+    /// Whether a node's process exists, frozen or not.
+    pub fn lives(&self, node: u8) -> bool {
+        self.nodes()[usize::from(node - 1)].lives()
+    }
+
+    /// Restarts these nodes with a simulated power supply, which [`cut_power`](Self::cut_power) needs. What their
+    /// commit logs hold at that moment counts as synced. Slower: every sync also goes into an image of the disk.
+    pub fn add_power_supply(&self, nodes: &[u8]) {
+        self.kill(nodes);
+        self.for_each_node(nodes, Node::power_supply);
+        self.start_nodes(nodes);
+    }
+
+    /// Cuts the power of these nodes at the same moment: they end, and after the next start their commit logs hold only
+    /// what was synced, and perhaps some of the rest. Data files keep everything that was written.
+    pub fn cut_power(&self, nodes: &[u8], unsynced: Unsynced) {
+        // Frozen first, so that all of them stop at the same moment.
+        self.freeze(nodes);
+        self.kill(nodes);
+        self.for_each_node(nodes, |node| node.cut_power(unsynced));
+    }
+
+    /// Silently drops every packet from one of `from` to one of `to`; the way back stays open.
+    pub fn drop_packets(&self, from: &[Member], to: &[Member]) {
+        from.iter().for_each(|&from| self.network.set_lost(from, to, true));
+    }
+
+    /// Silently drops every packet between one of `these` and one of `those`.
+    pub fn partition(&self, these: &[Member], those: &[Member]) {
+        self.drop_packets(these, those);
+        self.drop_packets(those, these);
+    }
+
+    /// Whether packets can be dropped on this machine.
+    pub fn can_part(&self) -> bool {
+        self.network.can_part()
+    }
+
+    /// Stops dropping packets.
+    pub fn heal(&self) {
+        self.network.heal();
+    }
+
+    /// Undoes every failure, and waits until the cluster has recovered.
+    ///
+    /// # Panics
+    /// When it does not recover; prints the nodes' last log lines.
+    pub fn repair(&self) {
+        let all: Vec<u8> = NODES.collect();
+        self.heal();
+        self.thaw(&all);
+        let powered: Vec<u8> = all
+            .iter()
+            .copied()
+            .filter(|&node| self.nodes()[usize::from(node - 1)].has_power_supply())
+            .collect();
+        self.kill(&powered);
+        self.for_each_node(&powered, Node::remove_power_supply);
+        self.start_nodes(&all);
+        self.wait_until_whole(RECOVERY_TIMEOUT);
+    }
+
+    fn for_each_node(&self, nodes: &[u8], mut what: impl FnMut(&mut Node)) {
+        let mut all = self.nodes();
+        nodes.iter().for_each(|&number| what(&mut all[usize::from(number - 1)]));
+    }
+
+    fn nodes(&self) -> MutexGuard<'_, Vec<Node>> {
+        self.nodes.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+}
+
+impl Datacenter {
+    /// Its nodes and its place, for partitions between datacenters.
+    pub fn members(self) -> Vec<Member> {
+        self.nodes().iter().map(|&node| Member::Node(node)).chain([Member::Place(self)]).collect()
+    }
+}

@@ -1,0 +1,195 @@
+//! One Cassandra node: its configuration, its process, and how it is killed and started again.
+
+use std::fs;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+use rustix::process::Signal;
+
+use super::fetch::Tools;
+use super::supervisor::{Process, Supervisor};
+use super::{Datacenter, Speed};
+use crate::rig::power::{SyncTracker, Unsynced, list_files};
+
+/// The heap of a node. It needs about as much memory again outside of it.
+const HEAP: &str = "384M";
+
+/// A node, running or not.
+pub struct Node {
+    number: u8,
+    home: PathBuf,
+    process: Option<Process>,
+    power_supply: Option<SyncTracker>,
+    /// The prefix that runs a command in its network namespace.
+    enter_namespace: String,
+    command: String,
+    /// The configuration without what a simulated power supply requires.
+    configuration: String,
+}
+
+/// What all nodes of a cluster share.
+pub(super) struct ClusterSettings<'a> {
+    pub(super) supervisor: &'a Supervisor,
+    pub(super) tools: &'a Tools,
+    pub(super) seeds: String,
+    pub(super) speed: Speed,
+}
+
+impl Node {
+    /// Writes the files of a node. `space` is its network namespace.
+    pub(super) fn prepare(
+        common: &ClusterSettings<'_>,
+        number: u8,
+        address: IpAddr,
+        space: Option<&Path>,
+    ) -> Self {
+        let name = format!("n{number}");
+        let home = common.supervisor.folder().join(&name);
+        for folder in ["disk", "tmp"] {
+            fs::create_dir_all(home.join(folder)).unwrap();
+        }
+        // Evenly distributed on the ring.
+        let token = i64::MIN.wrapping_add_unsigned(u64::MAX / 5 * u64::from(number - 1) + 1);
+        let tier = match common.speed {
+            Speed::Start => "1",
+            Speed::Work => "4",
+        };
+        let fill = |template: &str| {
+            let text = fs::read_to_string(super::template_dir().join(template)).unwrap();
+            text.replace("@HOME@", home.to_str().expect("a temporary folder in UTF-8"))
+                .replace("@ADDRESS@", &address.to_string())
+                .replace("@SEEDS@", &common.seeds)
+                .replace("@TOKEN@", &token.to_string())
+                .replace("@HEAP@", HEAP)
+                .replace("@TIER@", tier)
+        };
+        fs::write(home.join("jvm.options"), fill("jvm.options")).unwrap();
+        fs::write(home.join("logback.xml"), fill("logback.xml")).unwrap();
+        let datacenter = Datacenter::of_node(number).name();
+        fs::write(home.join("rackdc.properties"), format!("dc={datacenter}\nrack=r{number}\n")).unwrap();
+        let entry = space.map(|space| format!("nsenter --net={}", space.display())).unwrap_or_default();
+        let command = [
+            common.tools.java.display().to_string(),
+            format!("@{}", home.join("jvm.options").display()),
+            format!("-cp '{}'", common.tools.jars),
+            "org.apache.cassandra.service.CassandraDaemon".to_owned(),
+        ]
+        .join(" ");
+        let configuration = fill("cassandra.yaml");
+        Self {
+            number,
+            home,
+            process: None,
+            power_supply: None,
+            enter_namespace: entry,
+            command,
+            configuration,
+        }
+    }
+
+    /// The path of its log, relative to the directory of the cluster.
+    pub(super) fn log(&self) -> String {
+        format!("n{}/system.log", self.number)
+    }
+
+    /// The name of the file with its standard output and error.
+    pub(super) fn out(&self) -> String {
+        format!("n{}.out", self.number)
+    }
+
+    /// Starts its process without waiting for it.
+    pub(super) fn start(&mut self, supervisor: &Supervisor) {
+        if self.lives() {
+            return;
+        }
+        let mut configuration = self.configuration.clone();
+        let mut environment = String::new();
+        if let Some(power) = &self.power_supply {
+            // Writes by mmap cannot be intercepted; a compressed commit log is written by system calls.
+            configuration += "commitlog_compression: [{ class_name: LZ4Compressor }]\n";
+            let set: Vec<_> =
+                power.env().iter().map(|(name, value)| format!("{name}='{}'", value.display())).collect();
+            environment = format!("env {}", set.join(" "));
+        }
+        fs::write(self.home.join("cassandra.yaml"), configuration).unwrap();
+        let home = self.home.display();
+        let script =
+            format!("cd '{home}' || exit 1\nexec {} {environment} {}\n", self.enter_namespace, self.command);
+        self.process = Some(supervisor.run(&format!("n{}", self.number), &script));
+    }
+
+    pub(super) fn lives(&self) -> bool {
+        self.process.is_some_and(Process::lives)
+    }
+
+    /// Kills the process. What it wrote stays, because the machine itself keeps running.
+    pub(super) fn kill(&mut self) {
+        if let Some(process) = self.process.take() {
+            process.kill();
+        }
+    }
+
+    /// Freezes the process, whatever it is doing; connections stay open.
+    pub(super) fn freeze(&self) {
+        self.signal(Signal::STOP);
+    }
+
+    /// Thaws the process.
+    pub(super) fn thaw(&self) {
+        self.signal(Signal::CONT);
+    }
+
+    fn signal(&self, signal: Signal) {
+        if let Some(process) = self.process {
+            process.signal(signal);
+        }
+    }
+
+    /// After its next start, the node requires a password, and for TLS a client certificate signed by the authority in
+    /// these PEM files. Connections without TLS are still accepted.
+    pub fn require_login(&mut self, identity: &Path, authority: &Path) {
+        let settings = format!(
+            "client_encryption_options:\n  enabled: true\n  optional: true\n  require_client_auth: true\n  \
+             ssl_context_factory:\n    class_name: org.apache.cassandra.security.PEMBasedSslContextFactory\n  \
+             keystore: {}\n  truststore: {}\n",
+            identity.display(),
+            authority.display()
+        );
+        let open = std::mem::take(&mut self.configuration);
+        self.configuration = open
+            .replace("AllowAllAuthenticator", "PasswordAuthenticator")
+            .replace("AllowAllAuthorizer", "CassandraAuthorizer")
+            + &settings;
+    }
+
+    /// From its next start on, the commit log has a simulated power supply. The node must not be running.
+    pub(super) fn power_supply(&mut self) {
+        assert!(!self.lives(), "a power supply is plugged in before the start");
+        // Data files are not included: Cassandra rebuilds those that it never syncs, or reads others instead.
+        let commitlog = self.home.join("disk/commitlog");
+        fs::create_dir_all(&commitlog).unwrap();
+        self.power_supply = Some(SyncTracker::of(&commitlog));
+    }
+
+    /// After the kill of a node with a power supply: leaves of its commit log what a power cut would leave.
+    pub(super) fn cut_power(&mut self, unsynced: Unsynced) {
+        assert!(!self.lives(), "killed before");
+        let commitlog = self.home.join("disk/commitlog");
+        let before = list_files(&commitlog);
+        self.power_supply.take().expect("a power supply since the start").cut(unsynced);
+        // Cassandra never syncs that directory, so the image still holds segments that Cassandra has deleted. In
+        // reality their removal reaches the disk soon, and they hold nothing that is still needed.
+        for segment in list_files(&commitlog).iter().filter(|segment| !before.contains(segment)) {
+            fs::remove_file(commitlog.join(segment)).unwrap();
+        }
+    }
+
+    pub(super) fn has_power_supply(&self) -> bool {
+        self.power_supply.is_some()
+    }
+
+    /// Removes the power supply at the next start.
+    pub(super) fn remove_power_supply(&mut self) {
+        self.power_supply = None;
+    }
+}

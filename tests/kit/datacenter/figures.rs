@@ -1,0 +1,296 @@
+//! The result of a run: promises compared with what the servers and receivers have, and latencies.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use serde_json::Value;
+
+use super::installation::Installation;
+use super::load_senders::Sent;
+use super::scenario::Failure;
+use crate::rig::poll;
+
+/// How long it may take until everything is processed after the load.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(180);
+/// How long a failure may affect senders whose server survives.
+const IMPACT_MAX: Duration = Duration::from_secs(5);
+const ACCEPT_P999_MAX: Duration = Duration::from_secs(3);
+const ACCEPT_MAX: Duration = Duration::from_secs(5);
+const TAKEOVER_MAX: Duration = Duration::from_secs(15);
+const PAGE_MAX: Duration = Duration::from_secs(30);
+const RECOVERED_MAX: Duration = Duration::from_secs(10);
+
+/// When the phases of a run began.
+pub(super) struct Times {
+    pub(super) began: Timestamp,
+    pub(super) broken: Timestamp,
+    pub(super) mended: Timestamp,
+    pub(super) stopped: Timestamp,
+}
+
+/// The figures of one run.
+pub struct Figures {
+    failure: Failure,
+    sent: usize,
+    accepted: usize,
+    /// Keys of accepted events without an incident.
+    lost: Vec<String>,
+    /// Keys with several incidents.
+    several_incidents: Vec<String>,
+    /// Accepted keys whose incident nobody was notified of.
+    unnotified: Vec<String>,
+    mails: usize,
+    webhooks: usize,
+    /// Message-IDs that arrived twice, and incidents that arrived with several webhook ids.
+    repeated: Vec<String>,
+    /// Webhooks that arrived again with the same id, by which the receiver detects repeats.
+    repeated_webhooks: usize,
+    /// Events that surviving servers refused later than `IMPACT_MAX` after the failure.
+    refused_late: usize,
+    refused: usize,
+    /// Refusals without `Retry-After`, or with a status other than 503.
+    invalid_refusals: usize,
+    accept_p999: Duration,
+    accept_max: Duration,
+    /// The longest time without any webhook.
+    longest_gap: Duration,
+    page_max: Duration,
+    /// From the quorum's return until each server had accepted an event.
+    recovered: Option<Duration>,
+}
+
+impl Figures {
+    /// Waits until everything is processed, and collects the figures. `down` is a server that failed.
+    pub(super) fn collect(
+        installation: &Installation,
+        failure: Failure,
+        sent: &[Sent],
+        down: Option<usize>,
+        times: &Times,
+    ) -> Self {
+        let accepted = first_accepted(sent);
+        let keys: BTreeSet<&str> = accepted.keys().copied().collect();
+        let (mut incidents, mut told) = (BTreeMap::new(), WebhookResults::default());
+        poll(SETTLE_TIMEOUT, || {
+            incidents = incidents_by_key(installation, times.began);
+            told = WebhookResults::of(installation, &keys);
+            let settled =
+                keys.iter().all(|key| incidents.contains_key(*key) && told.first.contains_key(*key));
+            if !settled {
+                std::thread::sleep(Duration::from_secs(1));
+            }
+            settled
+        });
+        let missing = |there: &dyn Fn(&str) -> bool| {
+            keys.iter().filter(|key| !there(key)).map(|key| (*key).to_owned()).collect::<Vec<_>>()
+        };
+        let surviving: Vec<&Sent> = sent.iter().filter(|sent| Some(sent.server) != down).collect();
+        let refused: Vec<&Sent> =
+            surviving.iter().copied().filter(|sent| sent.answer.is_some() && !sent.accepted()).collect();
+        let late = |sent: &&&Sent| !sent.accepted() && sent.answered_at() > times.broken.plus(IMPACT_MAX);
+        let rude =
+            |sent: &&&Sent| sent.answer.is_none_or(|answer| answer.status != 503 || !answer.has_retry_after);
+        let mut latencies: Vec<Duration> =
+            surviving.iter().filter(|sent| sent.accepted()).map(|sent| sent.took).collect();
+        latencies.sort_unstable();
+        let page = |(key, at): (&&str, &Timestamp)| Some(told.first.get(*key)?.since(*at));
+        let mut repeated = told.several_ids.clone();
+        repeated
+            .extend(installation.mail.counts().into_iter().filter(|(_, count)| *count > 1).map(|(id, _)| id));
+        Self {
+            failure,
+            sent: sent.len(),
+            accepted: sent.iter().filter(|sent| sent.accepted()).count(),
+            lost: missing(&|key| incidents.contains_key(key)),
+            several_incidents: incidents
+                .iter()
+                .filter(|(_, count)| **count > 1)
+                .map(|(key, _)| key.clone())
+                .collect(),
+            unnotified: missing(&|key| told.first.contains_key(key)),
+            mails: installation.mail.mails().len(),
+            webhooks: told.first.len(),
+            repeated,
+            repeated_webhooks: told.repeated,
+            refused_late: surviving.iter().filter(late).count(),
+            refused: refused.len(),
+            invalid_refusals: refused.iter().filter(rude).count(),
+            accept_p999: quantile(&latencies, 0.999),
+            accept_max: latencies.last().copied().unwrap_or_default(),
+            longest_gap: told.longest_gap(times),
+            page_max: accepted.iter().filter_map(page).max().unwrap_or_default(),
+            recovered: failure.ends_quorum().then(|| recovered(sent, installation.servers.len(), times)),
+        }
+    }
+
+    /// Broken promises: what must never happen, whatever fails and however slow the machine is.
+    pub fn broken_promises(&self) -> Vec<String> {
+        let mut found = Vec::new();
+        if self.accepted == 0 {
+            found.push("nothing was accepted".to_owned());
+        }
+        for (what, which) in [
+            ("lost", &self.lost),
+            ("several incidents", &self.several_incidents),
+            ("repeated", &self.repeated),
+            ("without a notification", &self.unnotified),
+        ] {
+            if !which.is_empty() {
+                found.push(format!("{what}: {} ({:?} …)", which.len(), &which[..which.len().min(5)]));
+            }
+        }
+        if self.recovered == Some(Duration::MAX) {
+            found.push("not every server accepted again".to_owned());
+        }
+        found
+    }
+
+    /// Broken promises and exceeded bounds.
+    pub fn broken(&self) -> Vec<String> {
+        let mut found = self.broken_promises();
+        let mut hold = |what: &str, value: Duration, max: Duration| {
+            if value > max {
+                found.push(format!("{what}: {} > {} s", seconds(value), max.as_secs()));
+            }
+        };
+        match self.recovered {
+            Some(recovered) => hold("accepting again", recovered, RECOVERED_MAX),
+            None => {
+                hold("accepts, p99.9", self.accept_p999, ACCEPT_P999_MAX);
+                hold("accepts, worst", self.accept_max, ACCEPT_MAX);
+                hold("taken over", self.longest_gap, TAKEOVER_MAX);
+                hold("latest page", self.page_max, PAGE_MAX);
+            }
+        }
+        if self.recovered.is_none() && self.refused_late > 0 {
+            found.push(format!(
+                "refused or unanswered after {} s: {}",
+                IMPACT_MAX.as_secs(),
+                self.refused_late
+            ));
+        }
+        if self.recovered.is_some() && self.invalid_refusals > 0 {
+            found.push(format!("refused other than by 503 with Retry-After: {}", self.invalid_refusals));
+        }
+        found
+    }
+}
+
+impl fmt::Display for Figures {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{}: {} sent, {} accepted, {} lost, {} with several incidents, {} without a notification, {} mails and {} \
+             webhooks, {} repeated, {} again with the same id; {} refused ({} after 5 s, {} not by 503 and Retry-After); \
+             accepts p99.9 {}, worst {}; longest without a page {}, latest page {}",
+            self.failure.name(),
+            self.sent,
+            self.accepted,
+            self.lost.len(),
+            self.several_incidents.len(),
+            self.unnotified.len(),
+            self.mails,
+            self.webhooks,
+            self.repeated.len(),
+            self.repeated_webhooks,
+            self.refused,
+            self.refused_late,
+            self.invalid_refusals,
+            seconds(self.accept_p999),
+            seconds(self.accept_max),
+            seconds(self.longest_gap),
+            seconds(self.page_max),
+        )?;
+        match self.recovered {
+            Some(Duration::MAX) => f.write_str("; never accepting again"),
+            Some(recovered) => write!(f, "; accepting again after {}", seconds(recovered)),
+            None => Ok(()),
+        }
+    }
+}
+
+fn seconds(duration: Duration) -> String {
+    format!("{:.2} s", duration.as_secs_f64())
+}
+
+pub(super) fn quantile(sorted: &[Duration], share: f64) -> Duration {
+    let last = sorted.len().saturating_sub(1);
+    #[expect(clippy::cast_precision_loss, clippy::cast_possible_truncation, clippy::cast_sign_loss)]
+    let at = (last as f64 * share).ceil() as usize;
+    sorted.get(at).copied().unwrap_or_default()
+}
+
+/// The accepted keys, each with the time of its first acceptance.
+pub(super) fn first_accepted(sent: &[Sent]) -> BTreeMap<&str, Timestamp> {
+    let mut first = BTreeMap::new();
+    for sent in sent.iter().filter(|sent| sent.accepted()) {
+        let at = first.entry(sent.key.as_str()).or_insert(sent.answered_at());
+        *at = (*at).min(sent.answered_at());
+    }
+    first
+}
+
+/// The number of incidents for each key, according to a server that received none of the requests before.
+fn incidents_by_key(installation: &Installation, began: Timestamp) -> BTreeMap<String, usize> {
+    let statuses = "statuses[]=triggered&statuses[]=acknowledged&statuses[]=resolved";
+    let since = began.minus(Duration::from_secs(5)).to_iso();
+    let mut found = BTreeMap::new();
+    for incident in installation.servers[1].list(&format!("/incidents?{statuses}&since={since}"), "incidents")
+    {
+        *found.entry(incident["incident_key"].as_str().unwrap_or_default().to_owned()).or_default() += 1;
+    }
+    found
+}
+
+/// From the quorum's return until every server has accepted an event; [`Duration::MAX`] if one never did.
+fn recovered(sent: &[Sent], servers: usize, times: &Times) -> Duration {
+    let first = |front| {
+        let accepted = sent
+            .iter()
+            .filter(|sent| sent.server == front && sent.accepted() && sent.answered_at() >= times.mended);
+        accepted.map(|sent| sent.answered_at().since(times.mended)).min().unwrap_or(Duration::MAX)
+    };
+    (0..servers).map(first).max().unwrap_or(Duration::MAX)
+}
+
+/// What the receiver of webhooks got for some keys.
+#[derive(Default)]
+pub(super) struct WebhookResults {
+    pub(super) first: BTreeMap<String, Timestamp>,
+    /// Keys that arrived with several ids.
+    several_ids: Vec<String>,
+    /// How many webhooks arrived again with the same id.
+    repeated: usize,
+}
+
+impl WebhookResults {
+    pub(super) fn of(installation: &Installation, keys: &BTreeSet<&str>) -> Self {
+        let mut told = Self::default();
+        let mut ids: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for request in installation.hook.requests() {
+            let body: Value = request.json();
+            let key = body["event"]["data"]["incident_key"].as_str().unwrap_or_default();
+            if !keys.contains(key) {
+                continue;
+            }
+            let at = told.first.entry(key.to_owned()).or_insert(request.received_at);
+            *at = (*at).min(request.received_at);
+            if !ids.entry(key.to_owned()).or_default().insert(request.header("x-webhook-id").to_owned()) {
+                told.repeated += 1;
+            }
+        }
+        told.several_ids = ids.into_iter().filter(|(_, ids)| ids.len() > 1).map(|(key, _)| key).collect();
+        told
+    }
+
+    /// The longest time without a new webhook while events arrived.
+    fn longest_gap(&self, times: &Times) -> Duration {
+        let mut at: Vec<Timestamp> =
+            self.first.values().copied().filter(|at| (times.broken..times.stopped).contains(at)).collect();
+        at.extend([times.broken, times.stopped]);
+        at.sort_unstable();
+        at.windows(2).map(|two| two[1].since(two[0])).max().unwrap_or_default()
+    }
+}

@@ -1,0 +1,227 @@
+//! One installation of three servers, each beside its datacenter, and the users whom it pages.
+
+use std::fs;
+use std::time::Duration;
+
+use pd_base::config::{Cassandra, StoreUrl};
+use pd_store::cassandra::{Access, connect, default_replication, init};
+use pd_wire::status::Status;
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, DATACENTERS, Datacenter};
+use crate::doubles::{http, smtp};
+use crate::rig::{Context, Host, Rig, poll};
+
+/// A generous limit for every wait: the machine may be busy with other tests.
+const TIMEOUT: Duration = Duration::from_secs(180);
+/// Number of users with e-mail. Mails are bundled, so each gets few.
+const EMAIL_USERS: usize = 4;
+
+/// The servers, and the receivers of their messages.
+pub struct Installation {
+    /// In the order of the datacenters.
+    pub servers: Vec<Rig>,
+    pub mail: smtp::Server,
+    pub(super) hook: http::Server,
+    pub keyspace: String,
+}
+
+impl Installation {
+    /// Starts a new installation in a new keyspace, and waits until each of its servers is ready.
+    pub fn start(cluster: &Cluster) -> Self {
+        Self::start_with(cluster, &DATACENTERS, EMAIL_USERS)
+    }
+
+    /// The same with servers beside these datacenters only, and with this many users who have e-mail.
+    pub fn start_with(cluster: &Cluster, homes: &[Datacenter], mailed: usize) -> Self {
+        Self::start_told(cluster, homes, mailed, (&[], ""))
+    }
+
+    /// The same with additional arguments and lines of configuration for the servers.
+    pub fn start_told(
+        cluster: &Cluster,
+        homes: &[Datacenter],
+        mailed: usize,
+        (told, more): (&[&str], &str),
+    ) -> Self {
+        let keyspace = cluster.keyspace_name();
+        create_keyspace(&cluster.url(&keyspace, Datacenter::One));
+        let (mail, hook) = (smtp::Server::start_at(cluster.tests()), http::Server::start_at(cluster.tests()));
+        let prepared = |home: &Datacenter| {
+            let mut rig = prepare(cluster, &keyspace, *home, &mail, more);
+            rig.add_arguments(told);
+            rig
+        };
+        let servers: Vec<_> = homes.iter().map(prepared).collect();
+        let mut installation = Self { servers, mail, hook, keyspace };
+        installation.bootstrap();
+        installation.create_users(mailed);
+        installation.wait_ready();
+        installation
+    }
+
+    /// The first server creates the installation; the others get a copy of its key.
+    fn bootstrap(&mut self) {
+        let (first, others) = self.servers.split_first_mut().expect("at least one server");
+        first.up();
+        let known = |rig: &Rig| poll(TIMEOUT, || answers(rig, "/users/me"));
+        assert!(known(first), "the installation was not created\n{}", first.output());
+        for other in others {
+            other.create_data_dir();
+            fs::copy(first.data().join("key"), other.data().join("key")).unwrap();
+            other.use_credentials_of(first.context());
+            other.up();
+            assert!(known(other), "a server does not know the installation\n{}", other.output());
+        }
+    }
+
+    /// Creates one user with a webhook and some with e-mail; each incident pages all of them at once.
+    fn create_users(&self, mailed: usize) {
+        let rig = &self.servers[0];
+        let mut people = vec![create_user(rig, "hook", "webhook_contact_method", &self.hook.url())];
+        for number in 1..=mailed {
+            let name = format!("mail{number}");
+            people.push(create_user(rig, &name, "email_contact_method", &format!("{name}@example.com")));
+        }
+        let targets: Vec<Value> =
+            people.iter().map(|id| json!({"id": id, "type": "user_reference"})).collect();
+        let policy = rig.list("/escalation_policies", "escalation_policies")[0]["id"].clone();
+        let rules = json!([{"escalation_delay_in_minutes": 30, "targets": targets}]);
+        let change = json!({"escalation_policy": {"type": "escalation_policy", "escalation_rules": rules}});
+        rig.rest("PUT", &format!("/escalation_policies/{}", policy.as_str().unwrap()), Some(&change));
+    }
+
+    /// Creates this many services, each with a user who has a webhook; returns their routing keys.
+    pub(super) fn create_services(&self, count: usize) -> Vec<String> {
+        let rig = &self.servers[0];
+        let make = |path: &str, name: &str, body: Value| {
+            rig.rest("POST", path, Some(&json!({ name: body })))[name].clone()
+        };
+        let service = |number| {
+            let name = format!("crowd {number}");
+            let user =
+                create_user(rig, &format!("crowd{number}"), "webhook_contact_method", &self.hook.url());
+            let rules = json!([{"escalation_delay_in_minutes": 30, "targets": [{"id": user, "type": "user_reference"}]}]);
+            let policy = json!({"type": "escalation_policy", "name": name, "escalation_rules": rules});
+            let policy = make("/escalation_policies", "escalation_policy", policy);
+            let policy = json!({"id": policy["id"], "type": "escalation_policy_reference"});
+            let service = make(
+                "/services",
+                "service",
+                json!({"type": "service", "name": name, "escalation_policy": policy}),
+            );
+            let path = format!("/services/{}/integrations", service["id"].as_str().unwrap());
+            let integration = json!({"type": "events_api_v2_inbound_integration", "name": "Events API v2"});
+            make(&path, "integration", integration)["integration_key"].as_str().unwrap().to_owned()
+        };
+        (0..count).map(service).collect()
+    }
+
+    /// Waits until each server accepts events, knows the installation, and is in the status of all others.
+    pub fn wait_ready(&self) {
+        for rig in &self.servers {
+            let mut seen = String::new();
+            let ready = poll(TIMEOUT, || {
+                let status = status(rig);
+                seen = format!("{status:?}");
+                answers(rig, "/health")
+                    && status.is_some_and(|status| status.processes.len() == self.servers.len())
+            });
+            assert!(ready, "a server is not ready: {seen}\n{}", rig.output());
+        }
+    }
+
+    /// The index of the server that does the work; 0 if none reports that.
+    pub(super) fn worker(&self) -> usize {
+        let works = |rig: &Rig| {
+            let stages = status(rig).map(|status| status.process.stages).unwrap_or_default();
+            stages.iter().any(|stage| {
+                stage.name == "incidents" && stage.works_on.as_ref().is_some_and(|works| !works.is_empty())
+            })
+        };
+        let found = poll(Duration::from_secs(5), || self.servers.iter().any(works));
+        if found { self.servers.iter().position(works).unwrap_or(0) } else { 0 }
+    }
+
+    pub(super) fn context(&self) -> &Context {
+        self.servers[0].context()
+    }
+
+    pub fn addresses(&self) -> Vec<String> {
+        self.servers.iter().map(|rig| rig.context().address.clone()).collect()
+    }
+
+    /// The output of all servers.
+    pub fn said(&self) -> String {
+        let said = self.servers.iter().zip(DATACENTERS);
+        said.map(|(rig, home)| format!("== server beside {}\n{}\n", home.name(), rig.output())).collect()
+    }
+}
+
+/// Creates the keyspace of a store URL, and its tables.
+fn create_keyspace(url: &str) {
+    let StoreUrl::Cassandra(url) = url.parse().unwrap() else { panic!("{url} is no cluster") };
+    let access = Access { url, cassandra: Cassandra::default() };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let mut said = String::new();
+    // Freshly started nodes on a busy machine may take longer to agree on a table than `pd` waits.
+    let made = poll(TIMEOUT * 2, || {
+        let made = runtime.block_on(async {
+            let session = connect(&access).await.map_err(|error| error.to_string())?;
+            let replication = default_replication(&session);
+            init(&session, &access.url.keyspace, &replication).await.map_err(|error| error.to_string())
+        });
+        made.map_err(|error| said = error).is_ok()
+    });
+    assert!(made, "no keyspace: {said}");
+}
+
+fn prepare(cluster: &Cluster, keyspace: &str, home: Datacenter, mail: &smtp::Server, more: &str) -> Rig {
+    let store = format!("default = \"{}\"", cluster.url(keyspace, home));
+    let mut rig = Rig::prepare(&format!("{}{more}", configuration(home, &store, mail)));
+    let place = cluster.place(home);
+    rig.stand(Host { address: place.address, command: Box::new(move |program| place.command(program)) });
+    rig
+}
+
+pub fn configuration(home: Datacenter, stores: &str, mail: &smtp::Server) -> String {
+    format!(
+        "node = \"beside-{}\"\n[store]\n{stores}\n\
+         [deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd@example.com\"\ntimeout = \"3s\"\n\
+         [deliver.webhook]\nallow = [\"127.0.0.0/8\", \"198.18.0.0/15\"]\ntimeout = \"3s\"\n",
+        home.name(),
+        mail.address(),
+    )
+}
+
+/// Creates a user with this one contact method, used at once; returns the id.
+fn create_user(rig: &Rig, name: &str, kind: &str, address: &str) -> String {
+    let user = json!({"user": {"type": "user", "name": name, "email": format!("{name}@example.com")}});
+    let made = rig.rest("POST", "/users", Some(&user));
+    let user = made["user"]["id"].as_str().unwrap().to_owned();
+    for list in ["notification_rules", "contact_methods"] {
+        for one in rig.list(&format!("/users/{user}/{list}"), list) {
+            rig.rest("DELETE", &format!("/users/{user}/{list}/{}", one["id"].as_str().unwrap()), None);
+        }
+    }
+    let method = json!({"contact_method": {"type": kind, "address": address, "label": kind}});
+    let made = rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
+    let rule = json!({"notification_rule": {
+        "type": "assignment_notification_rule",
+        "start_delay_in_minutes": 0,
+        "urgency": "high",
+        "contact_method": {"id": made["contact_method"]["id"], "type": kind},
+    }});
+    rig.rest("POST", &format!("/users/{user}/notification_rules"), Some(&rule));
+    user
+}
+
+fn answers(rig: &Rig, path: &str) -> bool {
+    rig.request("GET", path, None).is_ok_and(|answer| answer.status == 200)
+}
+
+/// The status that a server reports, if it answers.
+pub fn status(rig: &Rig) -> Option<Status> {
+    let answer = rig.request("GET", "/status", None).ok().filter(|answer| answer.status == 200)?;
+    serde_json::from_value(answer.json()["status"].clone()).ok()
+}

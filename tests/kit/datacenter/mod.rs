@@ -1,0 +1,18 @@
+//! Three real servers, each beside one datacenter of the five nodes: what they promise while various things fail.
+//!
+//! The benchmark `datacenter` runs every scenario and checks all bounds; the test here runs four, and checks only what
+//! must never happen, however slow the machine is.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod drills;
+mod figures;
+pub mod installation;
+mod load_senders;
+mod replay;
+mod scenario;
+
+pub use drills::drill;
+pub use figures::Figures;
+pub use installation::{Installation, configuration};
+pub use replay::{Course, ReplayResult, Trouble, replay, warm_up};
+pub use scenario::{Failure, Pace, run};

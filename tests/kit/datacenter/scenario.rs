@@ -1,0 +1,201 @@
+//! The failures, how each is injected and repaired, and the phases of a run.
+
+use std::time::Duration;
+
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::time::Timestamp;
+
+use super::figures::{Figures, Times};
+use super::installation::Installation;
+use super::load_senders::LoadSenders;
+use crate::cluster::cql::{self, Consistency};
+use crate::cluster::{Cluster, DATACENTERS, Datacenter, NODES};
+use crate::rig::poll;
+use crate::rig::power::Unsynced;
+
+/// How long a repaired cluster may take to recover. Generous: the machine may be busy with other tests.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
+/// Without these nodes, two of five remain.
+const QUORUM: [u8; 3] = [3, 4, 5];
+
+/// The load, and the duration of each phase.
+pub struct Pace {
+    /// Senders for each server.
+    pub senders: usize,
+    /// Between two events of a sender.
+    pub pause: Duration,
+    pub before: Duration,
+    pub during: Duration,
+    /// How long a server is frozen.
+    pub asleep: Duration,
+    pub after: Duration,
+}
+
+/// A failure. If a server fails, it is the one that does the work, because the others would not be missed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Failure {
+    NodeKilled,
+    DatacenterKilled,
+    /// A datacenter that the working server does not prefer.
+    DatacenterFrozen,
+    /// The datacenter that the working server prefers.
+    PreferredFrozen,
+    ServerKilled,
+    ServerFrozen,
+    /// A datacenter and the server beside it.
+    SiteLost,
+    Partition,
+    PartitionOneWay,
+    QuorumKilled,
+    QuorumFrozen,
+    PowerLost,
+}
+
+impl Failure {
+    /// All failures, the quick ones first.
+    pub const ALL: [Self; 12] = [
+        Self::DatacenterFrozen,
+        Self::PreferredFrozen,
+        Self::ServerKilled,
+        Self::ServerFrozen,
+        Self::Partition,
+        Self::PartitionOneWay,
+        Self::QuorumFrozen,
+        Self::NodeKilled,
+        Self::DatacenterKilled,
+        Self::SiteLost,
+        Self::QuorumKilled,
+        Self::PowerLost,
+    ];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::NodeKilled => "node-killed",
+            Self::DatacenterKilled => "datacenter-killed",
+            Self::DatacenterFrozen => "datacenter-frozen",
+            Self::PreferredFrozen => "preferred-frozen",
+            Self::ServerKilled => "server-killed",
+            Self::ServerFrozen => "server-frozen",
+            Self::SiteLost => "site-lost",
+            Self::Partition => "partition",
+            Self::PartitionOneWay => "partition-one-way",
+            Self::QuorumKilled => "quorum-killed",
+            Self::QuorumFrozen => "quorum-frozen",
+            Self::PowerLost => "power-lost",
+        }
+    }
+
+    /// Whether there is no quorum during the failure.
+    pub(super) fn ends_quorum(self) -> bool {
+        matches!(self, Self::QuorumKilled | Self::QuorumFrozen)
+    }
+
+    /// Whether it needs a network that can drop packets.
+    pub fn parts(self) -> bool {
+        matches!(self, Self::Partition | Self::PartitionOneWay)
+    }
+
+    fn affects_server(self) -> bool {
+        matches!(self, Self::ServerKilled | Self::ServerFrozen | Self::SiteLost)
+    }
+}
+
+/// A run with one failure.
+struct Scenario<'a> {
+    cluster: &'a Cluster,
+    installation: &'a mut Installation,
+    failure: Failure,
+    worker: usize,
+}
+
+/// Injects a failure under load, repairs it, waits until everything is processed, and collects the figures.
+pub fn run(cluster: &Cluster, installation: &mut Installation, failure: Failure, pace: &Pace) -> Figures {
+    let clock = SystemClock::new();
+    if failure == Failure::PowerLost {
+        cluster.add_power_supply(Datacenter::One.nodes());
+        cluster.wait_until_whole(RECOVERY_TIMEOUT);
+    }
+    installation.wait_ready();
+    let routing_keys = [installation.context().routing_key.clone()];
+    let began = clock.now();
+    let name = format!("{}-{}", failure.name(), began.as_millis());
+    let load = LoadSenders::start(installation.addresses(), &routing_keys, &name, pace);
+    std::thread::sleep(pace.before);
+    let worker = installation.worker();
+    let mut course = Scenario { cluster, installation, failure, worker };
+    let broken = clock.now();
+    course.inject();
+    let asleep = failure == Failure::ServerFrozen;
+    std::thread::sleep(if asleep { pace.asleep } else { pace.during });
+    let mended = course.repair(&load, &clock);
+    std::thread::sleep(pace.after);
+    let stopped = clock.now();
+    let sent = load.finish();
+    cluster.start_nodes(&NODES.collect::<Vec<_>>());
+    cluster.wait_until_whole(RECOVERY_TIMEOUT);
+    let lost = failure.affects_server().then_some(worker);
+    Figures::collect(course.installation, failure, &sent, lost, &Times { began, broken, mended, stopped })
+}
+
+impl Scenario<'_> {
+    /// The datacenter that the working server prefers, or one that is `next` positions further.
+    fn datacenter(&self, next: usize) -> Datacenter {
+        DATACENTERS[(self.worker + next) % DATACENTERS.len()]
+    }
+
+    fn server(&mut self) -> &mut crate::rig::Rig {
+        &mut self.installation.servers[self.worker]
+    }
+
+    fn inject(&mut self) {
+        let cluster = self.cluster;
+        match self.failure {
+            Failure::NodeKilled => cluster.kill(&[2]),
+            Failure::DatacenterKilled => cluster.kill(Datacenter::Two.nodes()),
+            Failure::DatacenterFrozen => cluster.freeze(self.datacenter(1).nodes()),
+            Failure::PreferredFrozen => cluster.freeze(self.datacenter(0).nodes()),
+            Failure::ServerKilled => self.server().kill9(),
+            Failure::ServerFrozen => self.server().signal(rustix::process::Signal::STOP),
+            Failure::SiteLost => {
+                cluster.kill(self.datacenter(0).nodes());
+                self.server().kill9();
+            }
+            Failure::Partition => cluster.partition(&Datacenter::One.members(), &Datacenter::Two.members()),
+            Failure::PartitionOneWay => {
+                cluster.drop_packets(&Datacenter::One.members(), &Datacenter::Two.members())
+            }
+            Failure::QuorumKilled => cluster.kill(&QUORUM),
+            Failure::QuorumFrozen => cluster.freeze(&QUORUM),
+            Failure::PowerLost => cluster.cut_power(Datacenter::One.nodes(), Unsynced::Lost),
+        }
+    }
+
+    /// Repairs the failure, and returns when. Nodes still need a while to start, which is waited for only after a loss
+    /// of the quorum.
+    fn repair(&mut self, load: &LoadSenders, clock: &SystemClock) -> Timestamp {
+        let cluster = self.cluster;
+        let all: Vec<u8> = NODES.collect();
+        match self.failure {
+            Failure::ServerFrozen => self.server().signal(rustix::process::Signal::CONT),
+            Failure::DatacenterFrozen | Failure::PreferredFrozen => cluster.thaw(&all),
+            Failure::Partition | Failure::PartitionOneWay => cluster.heal(),
+            Failure::NodeKilled | Failure::DatacenterKilled | Failure::PowerLost => cluster.spawn_nodes(&all),
+            Failure::ServerKilled | Failure::SiteLost => {
+                cluster.spawn_nodes(&all);
+                self.server().up();
+                load.redirect(self.installation.addresses());
+            }
+            Failure::QuorumKilled | Failure::QuorumFrozen => {
+                cluster.thaw(&all);
+                cluster.spawn_nodes(&all);
+                let write = "INSERT INTO pd_cluster.health (id, at) VALUES (1, now())";
+                let limit = Duration::from_millis(500);
+                let back = poll(RECOVERY_TIMEOUT, || {
+                    cql::execute(cluster.address(1), write, Consistency::Quorum, limit).is_ok()
+                });
+                assert!(back, "the quorum did not return");
+            }
+        }
+        clock.now()
+    }
+}

@@ -1,0 +1,148 @@
+//! An account of Opsgenie. Its key is `secret`.
+
+use serde_json::{Value, json};
+
+use super::{Hours, Responses, Size, Source, WEEK, email};
+
+pub fn serve(responses: Responses) -> Source {
+    Source::start("GenieKey secret", "x-ratelimit-period-in-sec", responses)
+}
+
+pub fn account(size: Size) -> Responses {
+    let (mut data, hours) = (Responses::new(), Hours::in_zone("Europe/Berlin"));
+    let users: Vec<_> = (0..size.users).map(|n| user(&mut data, n)).collect();
+    let schedules = (0..size.schedules).map(|n| schedule(&mut data, &hours, size, n)).collect();
+    let teams = (0..size.services).map(|n| team(&mut data, n)).collect();
+    let escalation = |n| {
+        let rule = |minutes: u64, kind, id: String, how| {
+            json!({
+                "condition": "if-not-acked", "notifyType": how, "recipient": {"type": kind, "id": id},
+                "delay": {"timeAmount": minutes, "timeUnit": "minutes"},
+            })
+        };
+        let rules = [
+            rule(0, "schedule", format!("s{n}"), "default"),
+            rule(5, "user", "u1".into(), "default"),
+            rule(15, "team", format!("t{n}"), "admins"),
+        ];
+        json!({"id": format!("e{n}"), "name": format!("escalation {n}"), "rules": rules, "repeat": {"waitInterval": 20, "count": 2}})
+    };
+    let integration = |n| json!({"id": format!("i{n}"), "name": format!("api {n}"), "type": "API", "teamId": format!("t{n}")});
+    let heartbeat = json!({"name": "backup", "interval": 2, "intervalUnit": "hours", "enabled": true, "ownerTeam": {"id": "t0"}});
+    let time = json!({"startDate": hours.at(0), "endDate": hours.at(3 * WEEK)});
+    let lists = [
+        ("/v2/schedules", schedules),
+        ("/v2/teams", teams),
+        ("/v2/escalations", (0..size.services).map(escalation).collect()),
+        ("/v2/integrations", (0..size.services).map(integration).collect()),
+        ("/v2/heartbeats", json!({"heartbeats": [heartbeat]})),
+        ("/v2/policies/alert", json!([])),
+        ("/v2/policies/notification", json!([])),
+        ("/v2/policies/notification?teamId=t0", json!([{"id": "p"}])),
+        (
+            "/v2/policies/p",
+            json!({"name": "tests", "suppress": true, "filter": criteria("tags", "contains", "test")}),
+        ),
+        ("/v1/maintenance", json!([{"id": "m"}])),
+        (
+            "/v1/maintenance/m",
+            json!({"description": "move", "time": time, "rules": [{"entity": {"id": "i2"}}]}),
+        ),
+    ];
+    data.extend(lists.map(|(path, list)| (path.to_owned(), list)));
+    let pages = users.chunks(100).enumerate().map(|(n, page)| {
+        let next = ((n + 1) * 100 < users.len()).then_some("(not followed)");
+        (format!("/v2/users?limit=100&offset={}", n * 100), json!({"data": page, "paging": {"next": next}}))
+    });
+    data.into_iter().map(|(path, data)| (path, Value::from_iter([("data", data)]))).chain(pages).collect()
+}
+
+fn user(data: &mut Responses, n: usize) -> Value {
+    let contacts = [("mobile", "app".to_owned()), ("voice", format!("49-30231{n:05}"))]
+        .map(|(method, to)| json!({"method": method, "to": to}));
+    let steps = json!([{"contact": contacts[0]}, {"contact": contacts[1], "sendAfter": {"timeAmount": 3, "timeUnit": "minutes"}}]);
+    data.insert(format!("/v2/users/u{n}/contacts"), json!(contacts));
+    data.insert(
+        format!("/v2/users/u{n}/notification-rules"),
+        json!([{"id": "r", "actionType": "create-alert"}]),
+    );
+    data.insert(
+        format!("/v2/users/u{n}/notification-rules/r"),
+        json!({"criteria": {"type": "match-all"}, "steps": steps}),
+    );
+    let role = if n == 0 { "Owner" } else { "User" };
+    json!({"id": format!("u{n}"), "username": email(n), "fullName": format!("User {n}"), "role": {"name": role}})
+}
+
+fn criteria(field: &str, operation: &str, value: &str) -> Value {
+    json!({"type": "match-all-conditions", "conditions": [{"field": field, "operation": operation, "expectedValue": value}]})
+}
+
+fn team(data: &mut Responses, n: usize) -> Value {
+    let (nobody, other) = (json!({"type": "none"}), json!({"type": "schedule", "id": "s1"}));
+    let route =
+        |name, criteria: Value, whom: &Value| json!({"name": name, "criteria": criteria, "notify": whom});
+    let mut routes = match n {
+        0 => vec![
+            route("urgent", criteria("priority", "greater-than", "P3"), &other),
+            route("lab", criteria("message", "starts-with", "Lab"), &nobody),
+        ],
+        1 => vec![route("pattern", criteria("message", "matches", "db-[0-9]+"), &other)],
+        _ => Vec::new(),
+    };
+    let default = if n == 1 { nobody } else { json!({"type": "escalation", "id": format!("e{n}")}) };
+    routes.push(json!({"isDefault": true, "notify": default}));
+    let members = json!([{"user": {"id": format!("u{n}")}, "role": "admin"}, {"user": {"id": format!("u{}", n + 1)}, "role": "user"}]);
+    data.insert(format!("/v2/teams/t{n}/routing-rules"), json!(routes));
+    data.insert(
+        format!("/v2/teams/t{n}"),
+        json!({"id": format!("t{n}"), "name": format!("team {n}"), "members": members}),
+    );
+    json!({"id": format!("t{n}")})
+}
+
+/// A weekly rotation with an override. Beside it, some have nights, weekends, or turns of nobody.
+fn schedule(data: &mut Responses, hours: &Hours, size: Size, n: usize) -> Value {
+    let who = |place: usize| json!({"type": "user", "id": format!("u{}", (n * 2 + place) % size.users)});
+    let (mut rotations, mut timeline) = (Vec::new(), Vec::new());
+    let mut add =
+        |kind: &str, start, users: Vec<Value>, restriction: Value, duty: &dyn Fn(usize) -> Option<usize>| {
+            let id = format!("r{}", rotations.len());
+            rotations.push(json!({
+                "id": id, "name": id, "type": kind, "length": 1, "startDate": hours.at(start),
+                "participants": users, "timeRestriction": restriction,
+            }));
+            let periods = hours.shifts(duty).into_iter().map(|(start, end, place)| {
+                let kind = if place == 5 { "override" } else { "default" };
+                json!({"startDate": start, "endDate": end, "type": kind, "recipient": who(place)})
+            });
+            timeline.push(json!({"id": id, "periods": Value::from_iter(periods)}));
+        };
+    add("weekly", 9, vec![who(0), who(1), who(2)], Value::Null, &|hour| {
+        Some(if hour / 24 == 23 { 5 } else { (hour - 9) / WEEK % 3 })
+    });
+    let nights = json!({"restriction": {"startHour": 22, "startMin": 0, "endHour": 6, "endMin": 0}});
+    let weekends =
+        json!({"restrictions": [{"startDay": "friday", "startHour": 18, "endDay": "monday", "endHour": 8}]});
+    match n % 10 {
+        0 => add("daily", 22, vec![who(3), who(4)], nights, &|hour| {
+            ((hour - 22) % 24 < 8).then_some(3 + (hour - 22) / 24 % 2)
+        }),
+        1 => add("weekly", 8, vec![who(3), who(4)], weekends, &|hour| {
+            ((hour - 8) % WEEK >= 106).then_some(3 + (hour - 8) / WEEK % 2)
+        }),
+        2 => add("weekly", 0, vec![who(3), json!({"type": "none"})], Value::Null, &|hour| {
+            (hour / WEEK).is_multiple_of(2).then_some(3)
+        }),
+        _ => {}
+    }
+    data.insert(
+        format!("/v2/schedules/s{n}/overrides"),
+        json!([{"user": who(5), "startDate": hours.at(23 * 24), "endDate": hours.at(24 * 24)}]),
+    );
+    data.insert(
+        format!("/v2/schedules/s{n}/timeline"),
+        json!({"endDate": hours.at(20 * WEEK), "finalTimeline": {"rotations": timeline}}),
+    );
+    json!({"id": format!("s{n}"), "name": format!("schedule {n}"), "timezone": "Europe/Berlin", "rotations": rotations})
+}

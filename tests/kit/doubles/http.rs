@@ -1,0 +1,218 @@
+//! An HTTP server that counts requests by `X-Webhook-Id` and fails as configured.
+#![expect(clippy::unwrap_used, reason = "a test")]
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::time::Timestamp;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+
+use super::server::{ServerThread, Shared};
+
+/// The response to a complete request.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Reply {
+    /// 202 with an empty body.
+    Normal,
+    /// This status with an empty body.
+    Status(u16),
+    /// 429 with this many seconds in `Retry-After`.
+    TooMany(u64),
+    /// This status with a `Location`.
+    Redirect(u16, String),
+    /// Resets the connection without a response.
+    Reset,
+    /// Sends no response and keeps the connection open.
+    Hang,
+    /// 200 with an endless body: one byte per interval.
+    SlowBody(Duration),
+    /// 200 with a body of this many bytes.
+    LargeBody(usize),
+    /// 200 with this body.
+    Text(&'static str),
+}
+
+/// A complete request, whatever the response was.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// When it was complete.
+    pub received_at: Timestamp,
+    /// The number of its connection, from 1.
+    pub connection: usize,
+    pub method: String,
+    pub path: String,
+    /// Names are in lower case.
+    pub headers: BTreeMap<String, String>,
+    pub body: Vec<u8>,
+}
+
+impl Request {
+    /// The header with this name in lower case; empty if there is none.
+    pub fn header(&self, name: &str) -> &str {
+        self.headers.get(name).map_or("", String::as_str)
+    }
+
+    pub fn json(&self) -> serde_json::Value {
+        serde_json::from_slice(&self.body).unwrap()
+    }
+}
+
+struct Record {
+    requests: Vec<Request>,
+    connections: usize,
+    next_replies: VecDeque<Reply>,
+    reply: Reply,
+}
+
+pub struct Server {
+    running: ServerThread,
+    record: Shared<Record>,
+}
+
+impl Server {
+    /// Starts a server that accepts everything.
+    pub fn start() -> Self {
+        Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST))
+    }
+
+    /// Like [`start`](Self::start), on another address of this machine.
+    pub fn start_at(at: IpAddr) -> Self {
+        let record = Shared::new(Record {
+            requests: Vec::new(),
+            connections: 0,
+            next_replies: VecDeque::new(),
+            reply: Reply::Normal,
+        });
+        let shared = record.clone();
+        let running = ServerThread::start_at(at, move |stream| {
+            let record = shared.clone();
+            async move {
+                let connection = record.with(|record| {
+                    record.connections += 1;
+                    record.connections
+                });
+                // A client that disconnects ends its connection; nothing else is affected.
+                let _gone = serve(stream, &record, connection).await;
+            }
+        });
+        Self { running, record }
+    }
+
+    pub fn address(&self) -> SocketAddr {
+        self.running.address
+    }
+
+    /// A URL such as `http://127.0.0.1:8080/hook`.
+    pub fn url(&self) -> String {
+        format!("http://{}/hook", self.address())
+    }
+
+    /// Responds like this from now on.
+    pub fn reply_with(&self, mode: Reply) {
+        self.record.with(|record| record.reply = mode);
+    }
+
+    /// Responds like this once, after the responses queued before.
+    pub fn reply_once_with(&self, mode: Reply) {
+        self.record.with(|record| record.next_replies.push_back(mode));
+    }
+
+    /// All requests, in order.
+    pub fn requests(&self) -> Vec<Request> {
+        self.record.with(|record| record.requests.clone())
+    }
+
+    pub fn connections(&self) -> usize {
+        self.record.with(|record| record.connections)
+    }
+
+    /// Number of requests per message, by `X-Webhook-Id`.
+    pub fn counts(&self) -> BTreeMap<String, usize> {
+        self.record.with(|record| {
+            let mut counts = BTreeMap::new();
+            for request in &record.requests {
+                *counts.entry(request.header("x-webhook-id").to_owned()).or_default() += 1;
+            }
+            counts
+        })
+    }
+
+    /// Blocks until there are `count` requests, and returns them.
+    ///
+    /// # Panics
+    /// If there are fewer after `limit`.
+    pub fn wait_for(&self, count: usize, limit: Duration) -> Vec<Request> {
+        let enough = |record: &mut Record| (record.requests.len() >= count).then(|| record.requests.clone());
+        let got = self.record.wait(limit, enough);
+        got.unwrap_or_else(|| panic!("{count} requests expected in {limit:?}, got {}", self.requests().len()))
+    }
+}
+
+async fn serve(stream: TcpStream, record: &Shared<Record>, connection: usize) -> std::io::Result<()> {
+    let mut stream = BufReader::new(stream);
+    while let Some(request) = read_request(&mut stream, connection).await? {
+        let mode = record.with(|record| {
+            record.requests.push(request);
+            record.next_replies.pop_front().unwrap_or_else(|| record.reply.clone())
+        });
+        let out = stream.get_mut();
+        match mode {
+            Reply::Normal => write_head(out, 202, "", 0).await?,
+            Reply::Status(status) => write_head(out, status, "", 0).await?,
+            Reply::TooMany(seconds) => {
+                write_head(out, 429, &format!("retry-after: {seconds}\r\n"), 0).await?
+            }
+            Reply::Redirect(status, to) => write_head(out, status, &format!("location: {to}\r\n"), 0).await?,
+            Reply::Text(text) => {
+                write_head(out, 200, "", text.len()).await?;
+                out.write_all(text.as_bytes()).await?;
+            }
+            Reply::Reset => return out.set_zero_linger(),
+            Reply::Hang => std::future::pending().await,
+            Reply::SlowBody(pause) => {
+                write_head(out, 200, "", 1_000_000).await?;
+                loop {
+                    out.write_all(b".").await?;
+                    tokio::time::sleep(pause).await;
+                }
+            }
+            Reply::LargeBody(length) => {
+                write_head(out, 200, "", length).await?;
+                out.write_all(&vec![b'.'; length]).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn write_head(out: &mut TcpStream, status: u16, headers: &str, length: usize) -> std::io::Result<()> {
+    let head = format!("HTTP/1.1 {status} Said\r\n{headers}content-length: {length}\r\n\r\n");
+    out.write_all(head.as_bytes()).await
+}
+
+/// The next request; `None` when the client has closed the connection.
+pub(super) async fn read_request(
+    stream: &mut BufReader<TcpStream>,
+    connection: usize,
+) -> std::io::Result<Option<Request>> {
+    let mut line = String::new();
+    if stream.read_line(&mut line).await? == 0 {
+        return Ok(None);
+    }
+    let mut words = line.split_whitespace().map(str::to_owned);
+    let (method, path) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+    let mut headers = BTreeMap::new();
+    loop {
+        let mut line = String::new();
+        stream.read_line(&mut line).await?;
+        let Some((name, value)) = line.trim_end().split_once(':') else { break };
+        headers.insert(name.to_ascii_lowercase(), value.trim().to_owned());
+    }
+    let length = headers.get("content-length").and_then(|length| length.parse().ok()).unwrap_or(0);
+    let mut body = vec![0; length];
+    stream.read_exact(&mut body).await?;
+    Ok(Some(Request { received_at: SystemClock::new().now(), connection, method, path, headers, body }))
+}

@@ -1,0 +1,249 @@
+//! Telegram's Bot API: sends and edits messages, and passes on what people do in their chats, as its documentation says.
+#![expect(clippy::unwrap_used, reason = "a test")]
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::io::BufReader;
+use tokio::net::TcpStream;
+
+use super::http::{Request, read_request};
+use super::json;
+use super::server::{ServerThread, Shared};
+
+/// The only valid token.
+pub const TOKEN: &str = "110201543:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw";
+/// The chat of a user who has blocked the bot.
+pub const BLOCKED: i64 = 403;
+/// A group that has moved to [`MOVED`].
+pub const GROUP: i64 = -4408;
+pub const MOVED: i64 = -1_001_234;
+
+/// What happens to a valid message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Failure {
+    /// 429 with this many seconds.
+    TooMany(u64),
+    /// 500 after the message was sent.
+    SentAndFailed,
+    /// The message is sent, and the connection breaks before the answer.
+    SentAndReset,
+    /// No answer.
+    Hang,
+}
+
+#[derive(Default)]
+struct Record {
+    /// As they are shown now, in order.
+    messages: Vec<Value>,
+    /// What was shown to those who pressed buttons.
+    notices: Vec<String>,
+    updates: VecDeque<Value>,
+    updates_total: i64,
+    failures: VecDeque<Failure>,
+}
+
+pub struct Server {
+    running: ServerThread,
+    record: Shared<Record>,
+}
+
+impl Server {
+    pub fn start() -> Self {
+        let record = Shared::new(Record::default());
+        let shared = record.clone();
+        let running = ServerThread::start(move |stream| {
+            let record = shared.clone();
+            async move {
+                // A client that disconnects ends its connection; nothing else is affected.
+                let _gone = serve(stream, &record).await;
+            }
+        });
+        Self { running, record }
+    }
+
+    pub fn url(&self) -> String {
+        format!("http://{}", self.running.address)
+    }
+
+    /// Fails like this once, after the failures queued before.
+    pub fn fail_once(&self, failure: Failure) {
+        self.record.with(|record| record.failures.push_back(failure));
+    }
+
+    /// All messages as they are shown now.
+    pub fn messages(&self) -> Vec<Value> {
+        self.record.with(|record| record.messages.clone())
+    }
+
+    pub fn notices(&self) -> Vec<String> {
+        self.record.with(|record| record.notices.clone())
+    }
+
+    /// Number of updates that the bot has not confirmed.
+    pub fn unconfirmed(&self) -> usize {
+        self.record.with(|record| record.updates.len())
+    }
+
+    /// A user presses a button of a message.
+    pub fn press(&self, user: i64, message: usize, label: &str) {
+        let message = self.messages()[message].clone();
+        let buttons = message["reply_markup"]["inline_keyboard"].as_array().unwrap().iter();
+        let mut buttons = buttons.flat_map(|row| row.as_array().unwrap());
+        let button = buttons.find(|button| button["text"] == label);
+        let data =
+            button.unwrap_or_else(|| panic!("no button {label} in {message}"))["callback_data"].clone();
+        self.update(|n| {
+            let query =
+                json!({"id": format!("q{n}"), "from": {"id": user}, "message": message, "data": data});
+            ("callback_query", query)
+        });
+    }
+
+    /// A user writes to the bot.
+    pub fn write(&self, user: i64, text: &str) {
+        self.update(|n| {
+            let chat = json!({"id": user, "type": "private"});
+            ("message", json!({"message_id": 1000 + n, "from": {"id": user}, "chat": chat, "text": text}))
+        });
+    }
+
+    fn update(&self, update: impl FnOnce(i64) -> (&'static str, Value)) {
+        self.record.with(|record| {
+            record.updates_total += 1;
+            let (kind, what) = update(record.updates_total);
+            record.updates.push_back(json!({"update_id": 800 + record.updates_total, kind: what}));
+        });
+    }
+}
+
+async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()> {
+    let mut stream = BufReader::new(stream);
+    while let Some(request) = read_request(&mut stream, 1).await? {
+        let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
+        let method = request.path.strip_prefix(&format!("/bot{TOKEN}/")).map(str::to_owned);
+        let (status, body) = match method.as_deref() {
+            None => refusal(401, "Unauthorized"),
+            Some("getUpdates") => updates(record, &body).await,
+            Some("sendMessage") => {
+                let failure = record.with(|record| record.failures.pop_front());
+                match failure {
+                    Some(Failure::TooMany(seconds)) => {
+                        let (status, mut body) = refusal(429, "Too Many Requests: retry after it");
+                        body["parameters"] = json!({"retry_after": seconds});
+                        (status, body)
+                    }
+                    Some(Failure::Hang) => std::future::pending().await,
+                    _ => {
+                        let sent = record.with(|record| send(record, &request, &body));
+                        match failure {
+                            Some(Failure::SentAndReset) => return stream.get_mut().set_zero_linger(),
+                            Some(Failure::SentAndFailed) => refusal(500, "Internal Server Error"),
+                            _ => sent,
+                        }
+                    }
+                }
+            }
+            Some("editMessageText") => record.with(|record| edit(record, &body)),
+            Some("answerCallbackQuery") => record.with(|record| {
+                let text = body["text"].as_str().unwrap_or_default().to_owned();
+                if text.chars().count() > 200 || !body["callback_query_id"].is_string() {
+                    return refusal(400, "Bad Request: MESSAGE_TOO_LONG");
+                }
+                record.notices.push(text);
+                (200, json!({"ok": true, "result": true}))
+            }),
+            Some(_) => refusal(404, "Not Found"),
+        };
+        json::answer(stream.get_mut(), status, "", &body).await?;
+    }
+    Ok(())
+}
+
+fn refusal(status: u16, description: &str) -> (u16, Value) {
+    (status, json!({"ok": false, "error_code": status, "description": description}))
+}
+
+/// Waits for updates for a while. An offset confirms those before it.
+async fn updates(record: &Shared<Record>, body: &Value) -> (u16, Value) {
+    let offset = body["offset"].as_i64().unwrap_or(0);
+    let is_old = |update: &Value| update["update_id"].as_i64().is_some_and(|id| id < offset);
+    for _ in 0..body["timeout"].as_u64().unwrap_or(0).min(5) * 50 {
+        let updates = record.with(|record| {
+            record.updates.retain(|update| !is_old(update));
+            record.updates.clone()
+        });
+        if !updates.is_empty() {
+            return (200, json!({"ok": true, "result": updates}));
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    (200, json!({"ok": true, "result": []}))
+}
+
+fn send(record: &mut Record, request: &Request, body: &Value) -> (u16, Value) {
+    if request.method != "POST" || request.header("content-type") != "application/json" {
+        return refusal(400, "Bad Request: message text is empty");
+    }
+    if let Some(error) = invalid(body) {
+        return refusal(400, error);
+    }
+    match body["chat_id"].as_i64() {
+        None | Some(0) => return refusal(400, "Bad Request: chat not found"),
+        Some(BLOCKED) => return refusal(403, "Forbidden: bot was blocked by the user"),
+        Some(GROUP) => {
+            let (status, mut body) =
+                refusal(400, "Bad Request: group chat was upgraded to a supergroup chat");
+            body["parameters"] = json!({"migrate_to_chat_id": MOVED});
+            return (status, body);
+        }
+        Some(_) => {}
+    }
+    let message = shown(body, record.messages.len() + 1);
+    record.messages.push(message.clone());
+    (200, json!({"ok": true, "result": message}))
+}
+
+fn shown(body: &Value, id: usize) -> Value {
+    let chat = json!({"id": body["chat_id"], "type": "private"});
+    json!({"message_id": id, "chat": chat, "text": body["text"], "reply_markup": body["reply_markup"]})
+}
+
+fn edit(record: &mut Record, body: &Value) -> (u16, Value) {
+    if let Some(error) = invalid(body) {
+        return refusal(400, error);
+    }
+    let id = body["message_id"].as_u64().and_then(|id| usize::try_from(id).ok()).unwrap_or(0);
+    let Some(message) = id.checked_sub(1).and_then(|n| record.messages.get_mut(n)) else {
+        return refusal(400, "Bad Request: message to edit not found");
+    };
+    let new = shown(body, id);
+    if new["chat"] != message["chat"] {
+        return refusal(400, "Bad Request: message to edit not found");
+    }
+    if new == *message {
+        return refusal(400, "Bad Request: message is not modified");
+    }
+    message.clone_from(&new);
+    (200, json!({"ok": true, "result": new}))
+}
+
+/// What Telegram refuses in a text and its buttons.
+fn invalid(body: &Value) -> Option<&'static str> {
+    let text = body["text"].as_str().unwrap_or_default();
+    if text.trim().is_empty() {
+        return Some("Bad Request: message text is empty");
+    }
+    if text.encode_utf16().count() > 4096 {
+        return Some("Bad Request: message is too long");
+    }
+    let rows = body["reply_markup"]["inline_keyboard"].as_array().cloned().unwrap_or_default();
+    let data: BTreeMap<String, usize> = rows
+        .iter()
+        .flat_map(|row| row.as_array().unwrap())
+        .map(|it| it["callback_data"].as_str().map(|data| (data.to_owned(), data.len())).unwrap())
+        .collect();
+    let fits = data.values().all(|length| (1..=64).contains(length));
+    (!fits).then_some("Bad Request: BUTTON_DATA_INVALID")
+}

@@ -1,0 +1,28 @@
+//! What tests and benchmarks share: the real program on a rig, doubles of other programs, Cassandra nodes, the
+//! simulation, and stores in memory.
+//!
+//! No part of it is in the program. Its own tests are in `tests/it`, since they need the program.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+pub mod archived;
+pub mod bench;
+pub mod cluster;
+pub mod datacenter;
+pub mod doubles;
+pub mod memory;
+pub mod rig;
+pub mod simulation;
+
+use std::path::{Path, PathBuf};
+
+/// The path of the program under test. Cargo names it to tests and benchmarks; a benchmark that is started by hand
+/// can so be given another release.
+pub fn program() -> String {
+    std::env::var("CARGO_BIN_EXE_pd")
+        .expect("Cargo sets CARGO_BIN_EXE_pd; without Cargo, set it to the program")
+}
+
+/// A file or directory of this repository.
+pub fn in_repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the kit is in tests/kit").join(path)
+}

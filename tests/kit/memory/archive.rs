@@ -1,0 +1,190 @@
+//! An archive in memory: for simulations, and the reference that the conformance suite compares others with.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use pd_base::mutex::Mutex;
+use pd_base::time::Timestamp;
+use pd_domain::event::{DedupKey, EventAddress};
+use pd_domain::id::{IncidentNumber, ServiceId};
+use pd_domain::incident::{ClosedIncident, StoredEvent};
+use pd_store::archive::facets::Facets;
+use pd_store::archive::{Archive, Filter, Row, Sort, SortBy};
+use pd_store::journal::{Error, FailureKind};
+
+/// An archive in memory that can be made to fail. It defines in a few plain lines what every archive must return.
+#[derive(Debug, Default)]
+pub struct MemoryArchive {
+    kept: Mutex<Kept>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Kept {
+    incidents: BTreeMap<IncidentNumber, (Facets, Arc<ClosedIncident>)>,
+    events: BTreeMap<EventAddress, StoredEvent>,
+    failure: Option<Error>,
+}
+
+/// What an archive held at one moment.
+#[derive(Clone, Debug)]
+pub struct MemoryArchiveCopy(Kept);
+
+impl MemoryArchive {
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// From now on every call fails with this error; `None`: calls succeed again. A call that fails with an unknown
+    /// result has been done, any other has not.
+    pub fn fail_with(&self, failure: Option<Error>) {
+        self.kept.lock().failure = failure;
+    }
+
+    pub fn copy(&self) -> MemoryArchiveCopy {
+        MemoryArchiveCopy(self.kept.lock().clone())
+    }
+
+    /// Replaces what the archive holds with a backup. It still fails as before.
+    pub fn restore(&self, copy: &MemoryArchiveCopy) {
+        let mut kept = self.kept.lock();
+        let failure = kept.failure.take();
+        *kept = Kept { failure, ..copy.0.clone() };
+    }
+
+    fn reading<T>(&self, read: impl FnOnce(&Kept) -> T) -> Result<T, Error> {
+        let kept = self.kept.lock();
+        kept.failure.clone().map_or_else(|| Ok(read(&kept)), Err)
+    }
+
+    fn writing<T>(&self, write: impl FnOnce(&mut Kept) -> T) -> Result<T, Error> {
+        let mut kept = self.kept.lock();
+        match kept.failure.clone() {
+            None => Ok(write(&mut kept)),
+            Some(failure) => {
+                if failure.failure_kind() == FailureKind::Unknown {
+                    write(&mut kept);
+                }
+                Err(failure)
+            }
+        }
+    }
+}
+
+impl Kept {
+    fn put(&mut self, facets: Facets, closed: Arc<ClosedIncident>) {
+        let newer =
+            self.incidents.get(&facets.number).is_none_or(|(present, _)| present.revision < facets.revision);
+        if newer {
+            self.incidents.insert(facets.number, (facets, closed));
+        }
+    }
+
+    fn matching<'a>(&'a self, filter: &'a Filter) -> impl Iterator<Item = &'a Facets> {
+        self.incidents.values().map(|(facets, _)| facets).filter(|facets| matches(filter, facets))
+    }
+
+    fn expire(&mut self, before: Timestamp, max: usize) -> u64 {
+        let mut incidents: Vec<_> =
+            self.matching(&Filter::default()).map(|facets| (facets.resolved_at, facets.number)).collect();
+        incidents.retain(|(at, _)| *at < before);
+        incidents.sort();
+        incidents.truncate(max);
+        for (_, number) in &incidents {
+            self.incidents.remove(number);
+        }
+        let mut events: Vec<_> =
+            self.events.values().map(|event| (event.accepted_at, event.address)).collect();
+        events.retain(|(at, _)| *at < before);
+        events.sort();
+        events.truncate(max);
+        for (_, address) in &events {
+            self.events.remove(address);
+        }
+        (incidents.len() + events.len()) as u64
+    }
+}
+
+fn matches(filter: &Filter, facets: &Facets) -> bool {
+    let any_or = |empty: bool, holds: bool| empty || holds;
+    any_or(filter.services.is_empty(), filter.services.contains(&facets.service))
+        && any_or(filter.urgencies.is_empty(), filter.urgencies.contains(&facets.urgency))
+        && any_or(filter.users.is_empty(), filter.users.iter().any(|user| facets.users.contains(user)))
+        && filter.key.as_ref().is_none_or(|key| facets.keys.contains(key))
+        && filter.since.is_none_or(|since| since <= facets.created_at)
+        && filter.until.is_none_or(|until| facets.created_at < until)
+}
+
+#[async_trait]
+impl Archive for MemoryArchive {
+    async fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> Result<(), Error> {
+        let incidents = incidents
+            .into_iter()
+            .map(|closed| Ok((Facets::of(&closed)?, closed)))
+            .collect::<Result<Vec<_>, Error>>()?;
+        self.writing(|kept| {
+            for (facets, closed) in incidents {
+                kept.put(facets, closed);
+            }
+        })
+    }
+
+    async fn get(&self, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error> {
+        self.reading(|kept| kept.incidents.get(&number).map(|(_, closed)| closed.as_ref().clone()))
+    }
+
+    async fn by_key(&self, key: &DedupKey, max: usize) -> Result<Vec<IncidentNumber>, Error> {
+        let filter = Filter { key: Some(key.clone()), ..Filter::default() };
+        let sort = Sort { by: SortBy::Number, descending: true, then: None };
+        Ok(self.rows(&filter, sort, max).await?.iter().map(|row| row.number).collect())
+    }
+
+    async fn rows(&self, filter: &Filter, sort: Sort, max: usize) -> Result<Vec<Row>, Error> {
+        self.reading(|kept| {
+            let mut rows: Vec<Row> = kept
+                .matching(filter)
+                .map(|facets| Row {
+                    number: facets.number,
+                    urgency: facets.urgency,
+                    resolved_at: facets.resolved_at,
+                })
+                .collect();
+            rows.sort_by(|a, b| sort.compare(a, b));
+            rows.truncate(max);
+            rows
+        })
+    }
+
+    async fn latest(&self, services: &[ServiceId]) -> Result<BTreeMap<ServiceId, Timestamp>, Error> {
+        self.reading(|kept| {
+            let mut found = BTreeMap::new();
+            let any = Filter::default();
+            let mut all: Vec<_> = kept.matching(&any).collect();
+            all.sort_by_key(|facets| facets.number);
+            for facets in all.into_iter().filter(|facets| services.contains(&facets.service)) {
+                found.insert(facets.service, facets.created_at);
+            }
+            found
+        })
+    }
+
+    async fn count(&self, filter: &Filter) -> Result<u64, Error> {
+        self.reading(|kept| kept.matching(filter).count() as u64)
+    }
+
+    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
+        self.writing(|kept| {
+            for event in events {
+                kept.events.entry(event.address).or_insert(event);
+            }
+        })
+    }
+
+    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
+        self.reading(|kept| kept.events.get(&address).cloned())
+    }
+
+    async fn expire(&self, before: Timestamp, max: usize) -> Result<u64, Error> {
+        self.writing(|kept| kept.expire(before, max))
+    }
+}

@@ -1,0 +1,312 @@
+//! A store in memory that several simulated processes share, and that can be made to fail in the ways that stores do.
+//!
+//! Faults take effect when an operation starts. A delayed write is applied before the first operation that starts after
+//! its time, which nobody can distinguish from its being applied at that time. So a run depends on the plan and the
+//! order of operations alone.
+
+mod faults;
+mod state;
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::{Arc, MutexGuard};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use pd_base::clock::{SharedClock, SystemClock};
+use pd_base::mutex::Mutex;
+use pd_store::journal::{
+    AppendResult, Entry, Error, Extent, FailureKind, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS,
+    Seq, Snapshot,
+};
+
+use self::state::State;
+
+pub use self::faults::{Fault, FaultPlan, NoFaults, Op, OpKind, ProcessId, SeededFaults};
+
+/// A store in memory. Clones share it.
+#[derive(Clone)]
+pub struct MemoryStore {
+    segment: u64,
+    /// Locked only during an operation, never while waiting.
+    shared: Arc<Mutex<Shared>>,
+    clock: SharedClock,
+}
+
+struct Shared {
+    state: State,
+    plan: Box<dyn FaultPlan>,
+    /// Delayed writes, by the time at which they arrive and the order in which they were sent.
+    delayed: Vec<(Duration, DelayedWrite)>,
+    cut_off: BTreeSet<ProcessId>,
+}
+
+type DelayedWrite = Box<dyn FnOnce(&mut State) + Send>;
+
+/// What a store held at one moment.
+#[derive(Clone, Debug)]
+pub struct MemoryCopy(State);
+
+/// One process's handle of the store.
+#[derive(Clone, Debug)]
+pub struct MemoryStoreHandle {
+    store: MemoryStore,
+    process: ProcessId,
+}
+
+impl MemoryStore {
+    pub fn new() -> Self {
+        Self::with_faults(NoFaults, Arc::new(SystemClock::new()))
+    }
+
+    /// The times of `plan` are measured by `clock`.
+    pub fn with_faults(plan: impl FaultPlan, clock: SharedClock) -> Self {
+        let shared = Shared {
+            state: State::default(),
+            plan: Box::new(plan),
+            delayed: Vec::new(),
+            cut_off: BTreeSet::new(),
+        };
+        Self { segment: SEGMENT_SLOTS, shared: Arc::new(Mutex::new(shared)), clock }
+    }
+
+    /// Sets the number of slots in a segment: with few, truncation comes soon.
+    pub fn with_segments_of(self, slots: u64) -> Self {
+        Self { segment: slots.max(1), ..self }
+    }
+
+    pub fn handle(&self, process: ProcessId) -> MemoryStoreHandle {
+        MemoryStoreHandle { store: self.clone(), process }
+    }
+
+    pub fn set_faults(&self, plan: impl FaultPlan) {
+        self.shared.lock().plan = Box::new(plan);
+    }
+
+    /// Disconnects `process`, or connects it again. What it has sent already still arrives.
+    pub fn cut_off(&self, process: ProcessId, cut: bool) {
+        let mut shared = self.shared.lock();
+        if cut {
+            shared.cut_off.insert(process);
+        } else {
+            shared.cut_off.remove(&process);
+        }
+    }
+
+    pub fn copy(&self) -> MemoryCopy {
+        MemoryCopy(self.apply_due_writes().state.clone())
+    }
+
+    /// Replaces what the store holds with a backup. Delayed writes are lost.
+    pub fn restore(&self, copy: &MemoryCopy) {
+        let mut shared = self.shared.lock();
+        shared.delayed.clear();
+        shared.state = copy.0.clone();
+    }
+
+    /// Damages a snapshot: from now on an existing part holds these bytes, whatever was written and sealed.
+    pub fn damage_snapshot(&self, log: &JournalName, at: Seq, part: u32, bytes: Bytes) {
+        self.apply_due_writes().state.damage(log, at, part, bytes);
+    }
+
+    /// The store, after all writes that are due.
+    fn apply_due_writes(&self) -> MutexGuard<'_, Shared> {
+        let now = self.clock.monotonic();
+        let mut shared = self.shared.lock();
+        let Shared { state, delayed: late, .. } = &mut *shared;
+        // The sort is stable: writes that arrive at the same time are applied in the order in which they were sent.
+        late.sort_by_key(|(due, _)| *due);
+        let due = late.partition_point(|(due, _)| *due <= now);
+        for (_, apply) in late.drain(..due) {
+            apply(state);
+        }
+        shared
+    }
+
+    fn delay_write(&self, after: Duration, apply: DelayedWrite) {
+        let due = self.clock.monotonic() + after;
+        self.shared.lock().delayed.push((due, apply));
+    }
+}
+
+impl Default for MemoryStore {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl fmt::Debug for MemoryStore {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MemoryStore").finish_non_exhaustive()
+    }
+}
+
+impl MemoryStoreHandle {
+    /// Does one write with its planned fault.
+    async fn write<T>(
+        &self,
+        kind: OpKind,
+        log: &JournalName,
+        at: Seq,
+        apply: impl Fn(&mut State) -> Result<T, Error> + Clone + Send + 'static,
+    ) -> Result<T, Error> {
+        let op = Op { process: self.process, kind, journal: Some(log.clone()), at };
+        let again = apply.clone();
+        let later: DelayedWrite = Box::new(move |state| drop(again(state)));
+        match self.begin(&op)? {
+            Fault::None | Fault::Gap(_) => {}
+            Fault::Late { reported: told, applied } => {
+                self.store.delay_write(applied, later);
+                self.store.clock.sleep(told).await;
+                return Err(Error::unavailable("timed out", FailureKind::Unknown));
+            }
+            Fault::LostReply => {
+                // The caller does not get the result.
+                drop(self.now(&apply));
+                return Err(Error::unavailable("the reply was lost", FailureKind::Unknown));
+            }
+            Fault::Doubled(after) => self.store.delay_write(after, later),
+            Fault::Taken(entry) => {
+                if kind == OpKind::Append {
+                    // If it does not fit there, it was not first.
+                    drop(self.store.apply_due_writes().state.append(log, at, &entry));
+                }
+            }
+            Fault::Unavailable => return Err(Error::unavailable("refused", FailureKind::NotDone)),
+            Fault::NoSpace => return Err(Error::NoSpace { reason: "the disk is full".to_owned() }),
+            Fault::Stall(pause) => self.stall(pause).await?,
+        }
+        self.now(&apply)
+    }
+
+    /// Does one read with its planned fault. `read` is given how many entries it may show.
+    async fn read_with<T>(
+        &self,
+        kind: OpKind,
+        log: Option<&JournalName>,
+        at: Seq,
+        read: impl Fn(&State, usize) -> T + Send,
+    ) -> Result<T, Error> {
+        let op = Op { process: self.process, kind, journal: log.cloned(), at };
+        let mut shown = usize::MAX;
+        match self.begin(&op)? {
+            Fault::None | Fault::Doubled(_) | Fault::Taken(_) | Fault::NoSpace => {}
+            Fault::Late { reported: told, .. } => {
+                self.store.clock.sleep(told).await;
+                return Err(Error::unavailable("timed out", FailureKind::NotDone));
+            }
+            Fault::LostReply | Fault::Unavailable => {
+                return Err(Error::unavailable("refused", FailureKind::NotDone));
+            }
+            Fault::Stall(pause) => self.stall(pause).await?,
+            Fault::Gap(keep) => shown = keep,
+        }
+        Ok(read(&self.store.apply_due_writes().state, shown))
+    }
+
+    fn begin(&self, op: &Op) -> Result<Fault, Error> {
+        let mut shared = self.store.shared.lock();
+        if shared.cut_off.contains(&self.process) {
+            return Err(Error::unavailable("cut off", FailureKind::NotDone));
+        }
+        Ok(shared.plan.next(op))
+    }
+
+    async fn stall(&self, pause: Duration) -> Result<(), Error> {
+        self.store.clock.sleep(pause).await;
+        let cut = self.store.shared.lock().cut_off.contains(&self.process);
+        if cut { Err(Error::unavailable("cut off", FailureKind::Unknown)) } else { Ok(()) }
+    }
+
+    fn now<T>(&self, apply: &impl Fn(&mut State) -> Result<T, Error>) -> Result<T, Error> {
+        apply(&mut self.store.apply_due_writes().state)
+    }
+}
+
+/// Cuts a read to its first `shown` entries.
+fn shorten(read: ReadResult, shown: usize) -> ReadResult {
+    match read {
+        ReadResult::Run { mut entries, .. } if entries.len() > shown => {
+            entries.truncate(shown);
+            ReadResult::Run { entries, closed: false }
+        }
+        whole => whole,
+    }
+}
+
+#[async_trait]
+impl JournalStore for MemoryStoreHandle {
+    fn segment_slots(&self) -> u64 {
+        self.store.segment
+    }
+
+    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
+        let name = log.clone();
+        self.write(OpKind::Append, log, at, move |state| state.append(&name, at, &entry)).await
+    }
+
+    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
+        self.read_with(OpKind::Read, Some(log), from, |state, shown| {
+            shorten(state.read(log, from, bytes_max), shown)
+        })
+        .await
+    }
+
+    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
+        self.read_with(OpKind::Extent, Some(log), Seq::FIRST, |state, _| state.extent(log)).await
+    }
+
+    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
+        self.read_with(OpKind::Extent, None, Seq::FIRST, |state, _| state.names()).await
+    }
+
+    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
+        let (name, segment) = (log.clone(), self.store.segment);
+        self.write(OpKind::Truncate, log, below, move |state| Ok(state.truncate(&name, below, segment))).await
+    }
+
+    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
+        let name = log.clone();
+        self.write(OpKind::Close, log, Seq::FIRST, move |state| Ok(state.close(&name))).await
+    }
+
+    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
+        let name = log.clone();
+        self.write(OpKind::DropClosed, log, Seq::FIRST, move |state| state.drop_closed(&name)).await
+    }
+
+    async fn put_snapshot_part(
+        &self,
+        log: &JournalName,
+        at: Seq,
+        part: u32,
+        bytes: Bytes,
+    ) -> Result<(), Error> {
+        let name = log.clone();
+        let put = move |state: &mut State| state.put_part(&name, at, part, bytes.clone());
+        self.write(OpKind::WriteSnapshot, log, at, put).await
+    }
+
+    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
+        let (name, at) = (log.clone(), snapshot.at);
+        self.write(OpKind::WriteSnapshot, log, at, move |state| state.seal_snapshot(&name, &snapshot)).await
+    }
+
+    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
+        self.read_with(OpKind::ReadSnapshot, Some(log), Seq::FIRST, |state, _| state.snapshots(log)).await
+    }
+
+    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
+        self.read_with(OpKind::ReadSnapshot, Some(log), at, |state, _| state.part(log, at, part)).await
+    }
+
+    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
+        let name = log.clone();
+        let dropping = move |state: &mut State| {
+            state.drop_snapshots(&name, below);
+            Ok(())
+        };
+        self.write(OpKind::WriteSnapshot, log, below, dropping).await
+    }
+}

@@ -1,0 +1,4 @@
+//! Stores in memory, with injected faults.
+
+pub mod archive;
+pub mod journal;

@@ -1,0 +1,64 @@
+//! A disk that becomes read-only or fails to sync while the server has its files open: a shim and its switch.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::OnceLock;
+
+use super::Rig;
+use super::power::compile;
+
+/// Controls the disk of a server. Dropping it removes the control file, so end the server first.
+pub struct DiskFaults {
+    folder: tempfile::TempDir,
+}
+
+impl DiskFaults {
+    /// Installs the shim for the data of `rig`, which must not be running. The disk works at first.
+    pub fn install(rig: &mut Rig) -> Self {
+        let switch = Self { folder: tempfile::Builder::new().prefix("pd-switch").tempdir().unwrap() };
+        rig.create_data_dir();
+        let data = rig.data().to_str().unwrap().to_owned();
+        for (name, value) in [
+            ("LD_PRELOAD", build_shim().to_str().unwrap()),
+            ("READONLY_DIR", &data),
+            ("READONLY_CONTROL", switch.control_file().to_str().unwrap()),
+        ] {
+            rig.set_env(name, value);
+        }
+        switch
+    }
+
+    /// Makes all files read-only.
+    pub fn read_only(&self) {
+        self.set_mode("EROFS");
+    }
+
+    /// Makes each sync fail.
+    pub fn fail_syncs(&self) {
+        self.set_mode("EIO");
+    }
+
+    /// Makes the disk work again.
+    pub fn recover(&self) {
+        fs::remove_file(self.control_file()).unwrap();
+    }
+
+    fn set_mode(&self, to: &str) {
+        assert!(self.folder.path().join("control.ready").exists(), "the shim was not loaded");
+        // Renamed, so that the shim never reads half a file.
+        let made = self.folder.path().join("made");
+        fs::write(&made, to).unwrap();
+        fs::rename(made, self.control_file()).unwrap();
+    }
+
+    fn control_file(&self) -> PathBuf {
+        self.folder.path().join("control")
+    }
+}
+
+/// Compiles the shim once per run.
+fn build_shim() -> PathBuf {
+    static BUILT: OnceLock<PathBuf> = OnceLock::new();
+    let flags = ["-shared", "-fPIC", "-fvisibility=hidden"];
+    BUILT.get_or_init(|| compile("readonly.c", "libreadonly.so", &flags)).clone()
+}

@@ -1,0 +1,107 @@
+//! Load: connections that send events without a pause and remember each response.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use super::event;
+use super::http::Connection;
+
+/// Threads that send events. They outlive the server: while it is down, they keep trying with new events.
+pub struct Load {
+    target: Arc<Target>,
+    senders: Vec<JoinHandle<()>>,
+}
+
+struct Target {
+    /// Changes when the server restarts on another port.
+    address: Mutex<String>,
+    routing_key: String,
+    name: String,
+    stop: AtomicBool,
+    sent: Mutex<Vec<SentEvent>>,
+}
+
+#[derive(Clone, Debug)]
+pub struct SentEvent {
+    pub dedup_key: String,
+    /// `None`: the connection broke before a response, so the event may be stored or not.
+    pub status: Option<u16>,
+}
+
+impl SentEvent {
+    /// Whether the server has confirmed that the event is stored.
+    pub fn accepted(&self) -> bool {
+        self.status == Some(202)
+    }
+}
+
+impl Load {
+    /// Starts `senders` connections. Each event has its own dedup key, which starts with `name`; a sender waits for
+    /// `pause` between two events.
+    pub fn start(address: &str, routing_key: &str, name: &str, senders: usize, pause: Duration) -> Self {
+        let target = Arc::new(Target {
+            address: Mutex::new(address.to_owned()),
+            routing_key: routing_key.to_owned(),
+            name: name.to_owned(),
+            stop: AtomicBool::new(false),
+            sent: Mutex::default(),
+        });
+        let sender = |number: usize| {
+            let target = Arc::clone(&target);
+            std::thread::spawn(move || target.send(number, pause))
+        };
+        Self { senders: (0..senders).map(sender).collect(), target }
+    }
+
+    /// Sends to this address from the next request on.
+    pub fn redirect(&self, address: &str) {
+        address.clone_into(&mut self.target.address.lock().unwrap());
+    }
+
+    pub fn accepted(&self) -> usize {
+        self.target.sent.lock().unwrap().iter().filter(|sent| sent.accepted()).count()
+    }
+
+    /// Stops the senders. Returns everything that was sent; the events of one sender are in order.
+    pub fn finish(self) -> Vec<SentEvent> {
+        self.target.stop.store(true, Ordering::Relaxed);
+        for sender in self.senders {
+            sender.join().expect("a sender does not panic");
+        }
+        std::mem::take(&mut self.target.sent.lock().unwrap())
+    }
+}
+
+impl Target {
+    fn send(&self, sender: usize, pause: Duration) {
+        let mut connection = None;
+        for number in 0_u64.. {
+            if self.stop.load(Ordering::Relaxed) {
+                return;
+            }
+            let Some(open) = connection.as_mut() else {
+                let address = self.address.lock().unwrap().clone();
+                connection = Connection::open(&address).ok();
+                if connection.is_none() {
+                    std::thread::sleep(Duration::from_millis(10));
+                }
+                continue;
+            };
+            let dedup_key = format!("{}-{sender}-{number}", self.name);
+            let body = event(&self.routing_key, "trigger", &dedup_key).to_string();
+            let status = open.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).ok();
+            let status = status.map(|answer| answer.status);
+            if status.is_none() {
+                connection = None;
+            }
+            self.sent.lock().unwrap().push(SentEvent { dedup_key, status });
+            std::thread::sleep(if status == Some(202) {
+                pause
+            } else {
+                pause.max(Duration::from_millis(10))
+            });
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Power cuts: builds the shim that records what was synced, and leaves a directory as a cut would.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::OnceLock;
+
+use super::rng::Rng;
+
+/// A disk writes sector by sector, so an interrupted write is torn between two sectors.
+const SECTOR: usize = 512;
+
+/// A directory whose syncs are recorded. Create a new one before each start of the process that writes into it.
+pub struct SyncTracker {
+    folder: PathBuf,
+    shadow: tempfile::TempDir,
+}
+
+/// What happens to data that was written but not synced.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Unsynced {
+    Lost,
+    /// Each sector and each file name survives or not, at random.
+    Torn {
+        seed: u64,
+    },
+}
+
+impl SyncTracker {
+    /// `folder` must exist. What it contains when the process starts counts as synced.
+    pub fn of(folder: &Path) -> Self {
+        let shadow = tempfile::Builder::new().prefix("shadow").tempdir_in(folder.parent().unwrap()).unwrap();
+        Self { folder: folder.canonicalize().unwrap(), shadow }
+    }
+
+    /// Environment variables of the process.
+    pub fn env(&self) -> [(&'static str, PathBuf); 3] {
+        [
+            ("LD_PRELOAD", build_shim()),
+            ("POWERLOSS_DIR", self.folder.clone()),
+            ("POWERLOSS_SHADOW", self.shadow.path().to_owned()),
+        ]
+    }
+
+    /// Whether a process has loaded the shim. One that was killed earlier has written nothing.
+    pub fn is_loaded(&self) -> bool {
+        self.shadow.path().join("ready").exists()
+    }
+
+    /// Leaves in the directory what is on the disk after a cut. The process must have been killed.
+    pub fn cut(self, unsynced: Unsynced) {
+        let tree = self.shadow.path().join("tree");
+        assert!(self.is_loaded(), "the process did not load the shim");
+        let mut after: BTreeMap<PathBuf, Vec<u8>> = list_files(&tree)
+            .into_iter()
+            .map(|path| (path.clone(), fs::read(tree.join(path)).unwrap()))
+            .collect();
+        if let Unsynced::Torn { seed } = unsynced {
+            self.keep_random_part(&tree, &mut after, &mut Rng::new(seed));
+        }
+        for entry in fs::read_dir(&self.folder).unwrap() {
+            let path = entry.unwrap().path();
+            if path.is_dir() { fs::remove_dir_all(path).unwrap() } else { fs::remove_file(path).unwrap() }
+        }
+        for (path, bytes) in after {
+            let path = self.folder.join(path);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            // The image has no permissions. Key files must be readable by their owner only, so all files are.
+            let mut file = File::options().write(true).create_new(true).mode(0o600).open(path).unwrap();
+            file.write_all(&bytes).unwrap();
+        }
+    }
+
+    /// Keeps a random part of what was not synced.
+    fn keep_random_part(&self, tree: &Path, after: &mut BTreeMap<PathBuf, Vec<u8>>, chance: &mut Rng) {
+        let data = self.shadow.path().join("data");
+        // The latest content of each durable file, by its image's inode.
+        let mut newest = BTreeMap::new();
+        let real = list_files(&self.folder);
+        for path in &real {
+            let inode = fs::metadata(self.folder.join(path)).unwrap().ino();
+            if let Ok(image) = fs::metadata(data.join(inode.to_string())) {
+                newest.insert(image.ino(), fs::read(self.folder.join(path)).unwrap());
+            }
+        }
+        for (path, bytes) in after.iter_mut() {
+            if let Some(newest) = newest.get(&fs::metadata(tree.join(path)).unwrap().ino()) {
+                *bytes = mix_sectors(bytes, newest, chance);
+            }
+        }
+        // A name appears or disappears as a whole: the file system's journal guarantees that.
+        let gone: Vec<PathBuf> = after.keys().filter(|path| !real.contains(path)).cloned().collect();
+        for path in gone {
+            if chance.coin() {
+                after.remove(&path);
+            }
+        }
+        for path in real {
+            if !after.contains_key(&path) && chance.coin() {
+                // What was synced under another name is complete under this one, too.
+                let inode = fs::metadata(self.folder.join(&path)).unwrap().ino();
+                let synced = fs::read(data.join(inode.to_string())).unwrap_or_default();
+                let newest = fs::read(self.folder.join(&path)).unwrap();
+                after.insert(path, mix_sectors(&synced, &newest, chance));
+            }
+        }
+    }
+}
+
+/// `old` with some sectors of `new`, and a size between those of the two.
+fn mix_sectors(old: &[u8], new: &[u8], chance: &mut Rng) -> Vec<u8> {
+    let (low, high) = (old.len().min(new.len()), old.len().max(new.len()));
+    let size = match chance.below(3) {
+        0 => old.len(),
+        1 => new.len(),
+        _ => low + chance.below((high - low) as u64 + 1) as usize,
+    };
+    let mut mixed = old.to_vec();
+    mixed.resize(size, 0);
+    for (at, sector) in new.chunks(SECTOR).enumerate() {
+        let from = at * SECTOR;
+        let to = (from + sector.len()).min(size);
+        if from < to && chance.coin() {
+            mixed[from..to].copy_from_slice(&sector[..to - from]);
+        }
+    }
+    mixed
+}
+
+/// All regular files in `folder` and below; paths are relative to it.
+pub fn list_files(folder: &Path) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    let mut folders = vec![folder.to_owned()];
+    while let Some(next) = folders.pop() {
+        for entry in fs::read_dir(next).unwrap() {
+            let entry = entry.unwrap();
+            let kind = entry.file_type().unwrap();
+            if kind.is_dir() {
+                folders.push(entry.path());
+            } else if kind.is_file() {
+                found.push(entry.path().strip_prefix(folder).unwrap().to_owned());
+            }
+        }
+    }
+    found.sort();
+    found
+}
+
+/// Compiles the shim once per run.
+pub fn build_shim() -> PathBuf {
+    static BUILT: OnceLock<PathBuf> = OnceLock::new();
+    let flags = ["-shared", "-fPIC", "-fvisibility=hidden", "-pthread"];
+    BUILT.get_or_init(|| compile("powerloss.c", "libpowerloss.so", &flags)).clone()
+}
+
+/// Compiles `tests/shim/<source>`. The result's name contains the process id, since other runs may compile it, too.
+pub fn compile(source: &str, result: &str, flags: &[&str]) -> PathBuf {
+    let source = crate::in_repository("tests/shim").join(source);
+    let executable = std::env::current_exe().unwrap();
+    let folder = executable.parent().unwrap();
+    let (temporary, path) = (folder.join(format!("{result}.{}", std::process::id())), folder.join(result));
+    let output = Command::new("cc")
+        .args(["-std=gnu11", "-O2", "-Wall", "-Wextra", "-Werror"])
+        .args(flags)
+        .arg("-o")
+        .arg(&temporary)
+        .arg(source)
+        .output()
+        .expect("a C compiler called cc");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    fs::rename(temporary, &path).unwrap();
+    path
+}

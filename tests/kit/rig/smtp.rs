@@ -1,0 +1,61 @@
+//! A small SMTP client.
+
+use std::io::{BufRead as _, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::time::Duration;
+
+use super::Rig;
+
+pub const CONFIG: &str = "[smtp]\nlisten = \"127.0.0.1:0\"\n";
+
+pub struct Client<S = TcpStream>(pub BufReader<S>);
+
+impl Client {
+    /// Returns it with the greeting.
+    pub fn connect(rig: &Rig) -> (Self, String) {
+        let output = rig.output();
+        let stream = TcpStream::connect(
+            output.split("taking mail on ").nth(1).unwrap().lines().next().unwrap().trim(),
+        )
+        .unwrap();
+        stream.set_nodelay(true).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(90))).unwrap();
+        let mut client = Self(BufReader::new(stream));
+        let greeting = client.reply();
+        (client, greeting)
+    }
+}
+
+impl<S: Read + Write> Client<S> {
+    /// Empty once the server has closed the connection.
+    pub fn reply(&mut self) -> String {
+        let mut reply = String::new();
+        loop {
+            let start = reply.len();
+            if self.0.read_line(&mut reply).is_err() || reply.as_bytes().get(start + 3) != Some(&b'-') {
+                return reply;
+            }
+        }
+    }
+
+    pub fn say(&mut self, line: impl AsRef<[u8]>) -> String {
+        self.0.get_mut().write_all(&[line.as_ref(), b"\r\n"].concat()).unwrap();
+        self.reply()
+    }
+
+    /// Returns the first refusal, or the reply to the mail.
+    pub fn send(&mut self, to: &str, mail: impl AsRef<[u8]>) -> String {
+        let recipients = to.split(',').map(|it| format!("RCPT TO:<{it}>"));
+        for line in std::iter::once("MAIL FROM:<ups@example.org>".to_owned())
+            .chain(recipients)
+            .chain(["DATA".to_owned()])
+        {
+            let reply = self.say(line);
+            if !reply.starts_with(['2', '3']) {
+                return reply;
+            }
+        }
+        self.0.get_mut().write_all(mail.as_ref()).unwrap();
+        self.say("\r\n.")
+    }
+}

@@ -1,0 +1,60 @@
+//! The clock of one machine: it has an offset, drifts and jumps.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::clock::{Clock, SharedClock};
+use pd_base::time::Timestamp;
+
+use super::gate::Gate;
+
+/// How a machine's wall clock differs from true time. Processes on that machine share it.
+#[derive(Debug)]
+pub(super) struct MachineClock {
+    true_clock: SharedClock,
+    offset_ms: AtomicI64,
+    drift_ppm: AtomicI64,
+}
+
+impl MachineClock {
+    pub(super) fn new(truth: SharedClock, offset_ms: i64, drift_ppm: i64) -> Arc<Self> {
+        let (offset_ms, drift_ppm) = (AtomicI64::new(offset_ms), AtomicI64::new(drift_ppm));
+        Arc::new(Self { true_clock: truth, offset_ms, drift_ppm })
+    }
+
+    pub(super) fn set_offset(&self, offset_ms: i64) {
+        self.offset_ms.store(offset_ms, Ordering::Relaxed);
+    }
+
+    fn now(&self) -> Timestamp {
+        let elapsed = i64::try_from(self.true_clock.monotonic().as_millis()).unwrap_or(i64::MAX / 2);
+        let drifted = elapsed * self.drift_ppm.load(Ordering::Relaxed) / 1_000_000;
+        let off = self.offset_ms.load(Ordering::Relaxed) + drifted;
+        Timestamp::from_millis(self.true_clock.now().as_millis() + off)
+    }
+}
+
+/// The clock that a process sees. Its sleeps do not end while the process is frozen.
+#[derive(Debug)]
+pub(super) struct ProcessClock {
+    pub(super) machine: Arc<MachineClock>,
+    pub(super) gate: Gate,
+}
+
+#[async_trait]
+impl Clock for ProcessClock {
+    fn now(&self) -> Timestamp {
+        self.machine.now()
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.machine.true_clock.monotonic()
+    }
+
+    async fn sleep(&self, duration: Duration) {
+        self.machine.true_clock.sleep(duration).await;
+        self.gate.wait_while_frozen().await;
+    }
+}

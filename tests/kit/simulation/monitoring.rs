@@ -1,0 +1,155 @@
+//! Monitoring systems that send events: without an answer they retry with the same key, at any process.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::{Request, StatusCode};
+use pd_domain::event::EventAction;
+use pd_domain::service::RoutingKey;
+use tokio::time::timeout;
+use tower::ServiceExt as _;
+
+use super::installation::installation;
+use super::rng::Rng;
+use super::simulation_run::{Door, SimulationRun, machine_name};
+
+/// How long a sender waits for a response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
+const ATTEMPTS_MAX: u32 = 8;
+
+/// An attempt to send an event, as its sender sees it. Times are true.
+#[derive(Clone, Debug)]
+pub(super) struct Attempt {
+    pub(super) routing_key: RoutingKey,
+    pub(super) dedup_key: String,
+    pub(super) action: EventAction,
+    /// Unique to this attempt.
+    pub(super) marker: String,
+    pub(super) started_at: Duration,
+    pub(super) ended_at: Duration,
+    pub(super) accepted: bool,
+}
+
+/// A check of a monitoring system, and its present result.
+struct MonitoredCheck {
+    name: String,
+    failing: bool,
+}
+
+/// Sends events until the plan ends them.
+pub(super) async fn send_events(town: Arc<SimulationRun>, number: usize) {
+    let chance = town.chance.fork();
+    let routing_key = installation().keys[chance.index(installation().keys.len())];
+    let mut keys: Vec<_> = (0..1 + chance.below(4))
+        .map(|n| MonitoredCheck { name: format!("m{number}-{n}"), failing: false })
+        .collect();
+    // Some send in bursts, some flap.
+    let (flaps, bursts) = (chance.permille(400), chance.permille(200));
+    let mut count = 0;
+    while town.elapsed() < town.plan.events_until && !town.has_failed() {
+        let pause =
+            town.plan.event_pause * if bursts { 8 } else { 1 } / town.plan.load_factor(town.elapsed());
+        town.clock.sleep(chance.duration_around(pause)).await;
+        if town.elapsed() >= town.plan.events_until {
+            return;
+        }
+        for _ in 0..if bursts { 1 + chance.below(14) } else { 1 } {
+            let key = chance.index(keys.len());
+            let key = &mut keys[key];
+            let action = if key.failing {
+                match chance.below(10) {
+                    0..5 => EventAction::Resolve,
+                    5..6 => EventAction::Acknowledge,
+                    _ => EventAction::Trigger,
+                }
+            } else {
+                EventAction::Trigger
+            };
+            count += 1;
+            send(&town, &chance, routing_key, key, action, (number, count)).await;
+            if flaps && action == EventAction::Resolve && chance.permille(700) {
+                town.clock.sleep(chance.millis(1, 3000)).await;
+                count += 1;
+                send(&town, &chance, routing_key, key, EventAction::Trigger, (number, count)).await;
+            }
+        }
+    }
+}
+
+async fn send(
+    town: &SimulationRun,
+    chance: &Rng,
+    routing_key: RoutingKey,
+    key: &mut MonitoredCheck,
+    action: EventAction,
+    (monitor, count): (usize, u32),
+) {
+    for attempt in 0..ATTEMPTS_MAX {
+        if town.elapsed() > town.plan.ends_at {
+            return;
+        }
+        let Some((machine, door)) = town.random_door(chance) else {
+            town.clock.sleep(chance.millis(200, 3000)).await;
+            continue;
+        };
+        let marker = format!("{monitor}.{count}.{attempt}");
+        let verb = match action {
+            EventAction::Trigger => "trigger",
+            EventAction::Acknowledge => "acknowledge",
+            EventAction::Resolve => "resolve",
+        };
+        let who = format!("monitor {monitor}");
+        town.trace
+            .log(&who, &marker, || format!("sends {} {verb} {} ({marker})", machine_name(machine), key.name));
+        let began = town.elapsed();
+        let status = post(door, event_body(routing_key, verb, &key.name, &marker)).await;
+        let ended = town.elapsed();
+        town.trace.log(&who, status.map(|status| status.as_u16()), || match status {
+            Some(status) => format!("gets {} from {} ({marker})", status.as_u16(), machine_name(machine)),
+            None => format!("gets no answer from {} ({marker})", machine_name(machine)),
+        });
+        let accepted = status == Some(StatusCode::ACCEPTED);
+        let tried = Attempt {
+            routing_key,
+            dedup_key: key.name.clone(),
+            action,
+            marker,
+            started_at: began,
+            ended_at: ended,
+            accepted,
+        };
+        town.check(|check, trace| check.check_attempt(trace, tried));
+        if accepted {
+            key.failing = match action {
+                EventAction::Trigger => true,
+                EventAction::Resolve => false,
+                EventAction::Acknowledge => key.failing,
+            };
+            return;
+        }
+        town.clock.sleep(chance.millis(200, 4000)).await;
+    }
+}
+
+fn event_body(routing_key: RoutingKey, verb: &str, key: &str, marker: &str) -> String {
+    format!(
+        r#"{{"routing_key":"{routing_key}","event_action":"{verb}","dedup_key":"{key}","client":"{marker}","payload":{{"summary":"{key} is bad","source":"probe","severity":"critical"}}}}"#
+    )
+}
+
+pub(super) fn event_marker(body: &[u8]) -> Option<String> {
+    let text = std::str::from_utf8(body).ok()?;
+    let (_, after) = text.split_once(r#""client":""#)?;
+    Some(after.split_once('"')?.0.to_owned())
+}
+
+/// The door's response; `None` if there was none in time.
+async fn post(door: Door, body: String) -> Option<StatusCode> {
+    let request = Request::post("/v2/enqueue").body(Body::from(body)).expect("a fixed path");
+    let answered = async {
+        let response = door.events.oneshot(request).await.unwrap_or_else(|never| match never {});
+        response.status()
+    };
+    timeout(RESPONSE_TIMEOUT, door.gate.within(answered)).await.ok().flatten()
+}

@@ -1,0 +1,156 @@
+//! Fake providers: they fail, hang, refuse, and accept messages without confirming it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::clock::SharedClock;
+use pd_domain::user::Channel;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
+use tokio::sync::oneshot;
+use uuid::Uuid;
+
+use super::gate::Gate;
+use super::plan::Mode;
+use super::responders;
+use super::simulation_run::{SimulationRun, machine_name};
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How a provider fails: of 1,000 messages, how many in each way.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct ProviderFaults {
+    /// Certainly not accepted; a retry may succeed.
+    pub(super) refuses: u64,
+    /// Certainly not accepted, and never will be.
+    pub(super) rejects: u64,
+    /// No answer, and not accepted.
+    pub(super) hangs: u64,
+    /// Accepted, but the answer is lost.
+    pub(super) drops_reply: u64,
+    /// The slowest answer.
+    pub(super) longest_ms: u64,
+}
+
+impl Default for ProviderFaults {
+    fn default() -> Self {
+        Self { refuses: 0, rejects: 0, hangs: 0, drops_reply: 0, longest_ms: 300 }
+    }
+}
+
+/// A provider as one process sees it.
+pub(super) struct Provider {
+    pub(super) town: Arc<SimulationRun>,
+    pub(super) machine: usize,
+    pub(super) process: Uuid,
+    pub(super) gate: Gate,
+    pub(super) clock: SharedClock,
+    pub(super) channel: Channel,
+}
+
+#[async_trait]
+impl Transport for Provider {
+    fn timeout(&self) -> Duration {
+        TIMEOUT
+    }
+
+    async fn send(&self, message: &Message) -> Outcome {
+        let (now, who) = (self.clock.now(), self.process);
+        let known = self.town.machine(self.machine, |at| {
+            let life = at.process.as_ref().filter(|life| life.id == who)?;
+            life.stages.as_ref().map(|view| view.incidents.state.borrow().clone())
+        });
+        self.town.check(|check, trace| {
+            check.check_send(trace, who, (self.channel, message), now, known.as_deref())
+        });
+        self.gate.wait_while_frozen().await;
+        let (reply, answer) = oneshot::channel();
+        // What was sent arrives, even if its sender dies.
+        let network =
+            deliver(Arc::clone(&self.town), self.machine, who, self.channel, message.clone(), reply);
+        tokio::spawn(network);
+        let mut heard = OutcomeReport { provider: self, succeeded: false };
+        match answer.await {
+            Ok(outcome) => {
+                heard.succeeded = matches!(outcome, Outcome::Sent { .. } | Outcome::Permanent { .. });
+                outcome
+            }
+            Err(_hangs) => std::future::pending().await,
+        }
+    }
+}
+
+/// Reports to the checks what the sender knows about a message, also when it has stopped waiting.
+struct OutcomeReport<'a> {
+    provider: &'a Provider,
+    succeeded: bool,
+}
+
+impl Drop for OutcomeReport<'_> {
+    fn drop(&mut self) {
+        let Provider { town, process, channel, .. } = self.provider;
+        if town.plan.mode == Mode::Overload {
+            town.check(|check, _| check.record_outcome(*process, *channel, self.succeeded));
+        }
+    }
+}
+
+async fn deliver(
+    town: Arc<SimulationRun>,
+    machine: usize,
+    process: Uuid,
+    channel: Channel,
+    message: Message,
+    reply: oneshot::Sender<Outcome>,
+) {
+    let chance = town.chance.fork();
+    let mood = town.provider_faults(channel);
+    town.clock.sleep(chance.millis(1, mood.longest_ms)).await;
+    let drawn = chance.below(1000);
+    let bounds = [mood.refuses, mood.rejects, mood.hangs, mood.drops_reply];
+    let kind = bounds.iter().scan(0, |sum, bound| {
+        *sum += bound;
+        Some(*sum)
+    });
+    let kind = kind.take_while(|bound| drawn >= *bound).count();
+    let back = chance.millis(1, mood.longest_ms);
+    let say = |what: &str| {
+        town.trace.log(&format!("{channel:?}"), (message.id, kind), || {
+            format!("{what} message {} of {}", message.id, machine_name(machine))
+        });
+    };
+    let outcome = match kind {
+        0 => {
+            say("refuses for now");
+            Outcome::Retry { after: None, reason: "too busy".into() }
+        }
+        1 => {
+            say("rejects");
+            Outcome::Permanent { reason: "no such address".into() }
+        }
+        2 => {
+            say("leaves unanswered");
+            // The sender gets no answer, but the connection stays open.
+            town.clock.sleep(Duration::from_secs(60)).await;
+            return;
+        }
+        _ => {
+            town.check(|check, trace| check.check_accepted(trace, process, channel, &message));
+            responders::on_message(&town, &chance, channel, &message);
+            if kind == 3 {
+                say("took, but its answer is lost:");
+                if chance.permille(500) {
+                    Outcome::Unknown { reason: "the connection broke".into() }
+                } else {
+                    town.clock.sleep(Duration::from_secs(60)).await;
+                    return;
+                }
+            } else {
+                Outcome::Sent { receipt: "taken".into() }
+            }
+        }
+    };
+    town.clock.sleep(back).await;
+    // The sender may have stopped waiting.
+    let _ = reply.send(outcome);
+}

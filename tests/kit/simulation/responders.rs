@@ -1,0 +1,86 @@
+//! Responders: they acknowledge, resolve and write notes at odd moments, through whichever process answers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_domain::command::{Actor, CommandResult, IncidentChange, Operation, StatusChange};
+use pd_domain::id::{IncidentNumber, UserId};
+use pd_domain::user::Channel;
+use pd_pipeline::notify::transport::Message;
+
+use super::rng::Rng;
+use super::simulation_run::{SimulationRun, machine_name};
+
+/// How often a responder submits a command that is not answered.
+const SUBMISSIONS_MAX: u32 = 6;
+
+/// A responder reads a message, and may act on it.
+pub(super) fn on_message(town: &Arc<SimulationRun>, chance: &Rng, channel: Channel, message: &Message) {
+    let chance = chance.fork();
+    // A program receives webhooks, and seldom acts.
+    let cares = if channel == Channel::Webhook { 150 } else { town.plan.responder_permille };
+    if !chance.permille(cares) {
+        return;
+    }
+    let numbers: Vec<_> = message.about.iter().map(|about| about.incident.number).collect();
+    tokio::spawn(act_on_incidents(Arc::clone(town), chance, message.user, numbers));
+}
+
+async fn act_on_incidents(town: Arc<SimulationRun>, chance: Rng, user: UserId, numbers: Vec<IncidentNumber>) {
+    let reads_after = chance.duration_around(Duration::from_secs(25));
+    town.clock.sleep(reads_after).await;
+    for number in numbers {
+        let (what, ask, content) = random_command(&chance, number);
+        let key: Arc<str> = Arc::from(format!("{:x}", chance.next_u64()));
+        let actor = Actor { user: Some(user), token: None };
+        for _ in 0..SUBMISSIONS_MAX {
+            let Some((machine, door)) = town.random_door(&chance) else {
+                town.clock.sleep(chance.millis(500, 5000)).await;
+                continue;
+            };
+            town.trace.log("somebody", (number.0, what), || {
+                format!("asks {} to {what} #{number}", machine_name(machine))
+            });
+            let asked_at = town.elapsed();
+            let asking = door.commands.submit(actor, Some(Arc::clone(&key)), ask.clone());
+            let turn = town.wake_order.ticket();
+            let answer = door.gate.within(asking).await;
+            town.wake_order.wait_turn(turn).await;
+            town.trace.log("somebody", matches!(answer, Some(Ok(_))), || match &answer {
+                Some(Ok(verdict)) => {
+                    format!("gets an answer from {} about #{number}: {verdict:?}", machine_name(machine))
+                }
+                Some(Err(error)) => {
+                    format!("gets an error from {} about #{number}: {error}", machine_name(machine))
+                }
+                None => format!("gets no answer from {} about #{number}", machine_name(machine)),
+            });
+            if let Some(Ok(verdict)) = answer {
+                let done = matches!(verdict, CommandResult::Done(_));
+                let content = content.as_deref().filter(|_| done);
+                town.check(|check, trace| check.check_confirmation(trace, asked_at, (number, what), content));
+                break;
+            }
+            town.clock.sleep(chance.millis(500, 5000)).await;
+        }
+    }
+}
+
+fn random_command(chance: &Rng, number: IncidentNumber) -> (&'static str, Operation, Option<Arc<str>>) {
+    let status = |status| {
+        let change = IncidentChange { status: Some(status), ..IncidentChange::of(number) };
+        Operation::UpdateIncidents(vec![change])
+    };
+    match chance.below(10) {
+        0..6 => ("acknowledge", status(StatusChange::Acknowledged), None),
+        6..8 => ("resolve", status(StatusChange::Resolved), None),
+        _ => {
+            let content: Arc<str> = Arc::from(format!("note {:x}", chance.next_u64()));
+            (
+                "annotate",
+                Operation::AddNote { incident: number, content: Arc::clone(&content) },
+                Some(content),
+            )
+        }
+    }
+}
