@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -87,10 +88,8 @@ pub struct ReplayResult {
     course: Course,
     /// Events per second whose pages were sent.
     pub capacity: f64,
-    /// Events per second that were sent during the overload.
-    offered: f64,
-    /// Events per second that were accepted of those.
-    goodput: f64,
+    during: Intake,
+    /// This and the following are of the whole run, with the calm phases before and after the overload.
     sent: usize,
     accepted: usize,
     refused: usize,
@@ -103,6 +102,34 @@ pub struct ReplayResult {
     due: usize,
     /// From the end of the overload until the return to normal; `None` if that never happened.
     recovered_after: Option<Duration>,
+}
+
+/// What became of the events of one phase.
+#[derive(Debug)]
+pub struct Intake {
+    /// Events per second that were sent.
+    pub offered: f64,
+    /// Events per second that were accepted of those.
+    pub goodput: f64,
+    pub refused_percent: f64,
+}
+
+impl Intake {
+    /// Counts the times within `phase` at which events were sent.
+    pub fn of(accepted: &[Timestamp], refused: &[Timestamp], phase: Range<Timestamp>) -> Self {
+        let within = |times: &[Timestamp]| times.iter().filter(|at| phase.contains(at)).count();
+        let (accepted, refused) = (within(accepted), within(refused));
+        let offered = accepted + refused;
+        let seconds = phase.end.since(phase.start).as_secs_f64().max(0.001);
+        #[expect(clippy::cast_precision_loss, reason = "some thousands")]
+        let rate = |count: usize| count as f64 / seconds;
+        Self { offered: rate(offered), goodput: rate(accepted), refused_percent: percent(refused, offered) }
+    }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "some thousands")]
+fn percent(count: usize, of: usize) -> f64 {
+    100.0 * count as f64 / of.max(1) as f64
 }
 
 /// Starts a new installation, measures its capacity, and overloads it.
@@ -302,18 +329,14 @@ impl<'a> Run<'a> {
             (end.since(at) > Duration::from_secs(2)).then(|| at.since(ended))
         });
         let pages = sorted(sent.iter().filter_map(page).collect());
-        let refused: Vec<_> = sent.iter().filter(|it| !it.accepted()).collect();
-        let within = |it: &&Sent| it.at >= troubled && it.at < ended;
-        let seconds = ended.since(troubled).as_secs_f64().max(0.001);
-        #[expect(clippy::cast_precision_loss, reason = "some thousands")]
-        let rate = |count: usize| count as f64 / seconds;
+        let (taken, refused): (Vec<_>, Vec<_>) = sent.iter().partition(|event| event.accepted());
+        let times = |events: &[&Sent]| events.iter().map(|event| event.at).collect::<Vec<_>>();
         ReplayResult {
             course: self.course,
             capacity,
-            offered: rate(sent.iter().filter(within).count()),
-            goodput: rate(sent.iter().filter(within).filter(|it| it.accepted()).count()),
+            during: Intake::of(&times(&taken), &times(&refused), troubled..ended),
             sent: sent.len(),
-            accepted: sent.len() - refused.len(),
+            accepted: taken.len(),
             refused: refused.len(),
             refusals_p99: quantile(&sorted(refused.iter().map(|it| it.took).collect()), 0.99),
             late: pages.iter().filter(|took| **took > self.course.trouble.late()).count(),
@@ -347,8 +370,8 @@ impl ReplayResult {
             "not back to normal within 60 s".to_owned(),
         );
         if self.course.trouble == Trouble::Overload {
-            let least = self.capacity * 0.9;
-            hold(self.goodput >= least, format!("goodput {:.0}, of {least:.0} at least", self.goodput));
+            let (goodput, least) = (self.during.goodput, self.capacity * 0.9);
+            hold(goodput >= least, format!("goodput {goodput:.0}, of {least:.0} at least"));
             hold(self.refused > 0, "nothing was refused: it was no overload".to_owned());
             let slow = Duration::from_millis(1500);
             hold(self.refusals_p99 <= slow, format!("refusals took {} ms", self.refusals_p99.as_millis()));
@@ -363,18 +386,17 @@ impl fmt::Display for ReplayResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Course { trouble, controls, .. } = self.course;
         let controls = if controls { "on" } else { "off" };
-        #[expect(clippy::cast_precision_loss, reason = "some thousands")]
-        let percent = |count: usize, of: usize| 100.0 * count as f64 / of.max(1) as f64;
         let back =
             self.recovered_after.map_or("never".to_owned(), |back| format!("{:.1} s", back.as_secs_f64()));
         write!(
             f,
-            "{trouble:?}, controls {controls}: capacity {:.0} pages/s; during: offered {:.0}/s, accepted {:.0}/s; {} sent, \
-             {:.1} % refused (p99 after {} ms), {:.1} % of pages later than {} s, {} untold; pages p99 {:.1} s, worst \
-             {:.1} s; {} incidents to archive; normal again after {back}",
+            "{trouble:?}, controls {controls}: capacity {:.0} pages/s; during the overload: offered {:.0}/s, accepted \
+             {:.0}/s, {:.1} % refused; whole run: {} sent, {:.1} % refused (p99 after {} ms), {:.1} % of pages later \
+             than {} s, {} untold; pages p99 {:.1} s, worst {:.1} s; {} incidents to archive; normal again after {back}",
             self.capacity,
-            self.offered,
-            self.goodput,
+            self.during.offered,
+            self.during.goodput,
+            self.during.refused_percent,
             self.sent,
             percent(self.refused, self.sent),
             self.refusals_p99.as_millis(),
