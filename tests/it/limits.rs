@@ -267,6 +267,19 @@ const ROWS: &[(&str, &[Row])] = &[
                 "it has failed; the next contact method was used long before",
             ),
             (
+                "retries of an event for a webhook subscription",
+                "domain/notify/limits",
+                "MAIL_RETRY_AGE_MAX",
+                "it is given up",
+            ),
+            (
+                "events that wait for a webhook subscription",
+                "domain/notify/limits",
+                "EVENTS_WAITING_MAX",
+                "further ones are given up",
+            ),
+            ("attempts of other messages", "domain/notify/limits", "ATTEMPTS_MAX", "it has failed"),
+            (
                 "retries of other messages",
                 "domain/notify/limits",
                 "RETRY_AGE_MAX",
