@@ -166,7 +166,7 @@ impl Global {
 /// The help of the global options alone.
 pub(super) fn help() -> String {
     let options = Global::augment_args(Command::new("pd").disable_help_flag(true));
-    options.help_template("{options}").render_help().ansi().to_string()
+    options.help_template("{options}").render_long_help().ansi().to_string()
 }
 
 fn column_text(text: &str) -> Result<(String, String), String> {

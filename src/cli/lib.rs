@@ -30,7 +30,7 @@ use std::process::ExitCode;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use pd_client::Secret;
 
-use crate::client::{api, complete, completions, context, help, man, overview, spool};
+use crate::client::{api, complete, completions, context, help, help_layout, man, overview, spool};
 use crate::configuration::{apply, audit, export, import, key, setup};
 use crate::incidents::{
     ack, change, explain, link, list, log, merge, message, note, open, pick, resolve, responder, show,
@@ -165,15 +165,19 @@ enum Command {
     Help(help::Args),
 }
 
-/// The definition with the help of `pd` itself.
+/// The definition with all help laid out, which takes time that other command lines need not spend.
 fn definition() -> clap::Command {
     let command = Cli::command();
     let help = overview::template(&command);
-    command.help_template(help)
+    help_layout::apply(command).help_template(help)
 }
 
 fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
-    let matches = definition().try_get_matches_from(args)?;
+    use clap::error::ErrorKind::{DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand};
+    let matches = Cli::command().try_get_matches_from(args).or_else(|problem| match problem.kind() {
+        DisplayHelp | DisplayHelpOnMissingArgumentOrSubcommand => definition().try_get_matches_from(args),
+        _ => Err(problem),
+    })?;
     let mut cli = Cli::from_arg_matches(&matches)?;
     cli.global.sources = global::sources(&matches);
     Ok(cli)

@@ -1,10 +1,12 @@
 //! `pd man`: manual pages, made from the same definition as `--help`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::CommandFactory as _;
+use clap_mangen::roff::{Roff, bold, roman};
 
+use super::help_layout::Texts;
 use super::overview;
 use crate::error::{CliError, Exit};
 use crate::session::Session;
@@ -39,11 +41,12 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let mut root = crate::Cli::command();
+    root.build();
     if let Some(dir) = args.dir {
         let write = || {
             std::fs::create_dir_all(&dir)?;
-            clap_mangen::generate_to(crate::Cli::command(), &dir)?;
-            std::fs::write(dir.join("pd.1"), page(&crate::Cli::command(), "pd")?)?;
+            write_pages(&root, "pd", &dir)?;
             TOPIC_PAGES.iter().try_for_each(|(_, file, text)| std::fs::write(dir.join(file), text))
         };
         write().with_context(|| format!("cannot write to {}", dir.display()))?;
@@ -55,8 +58,6 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         session.out.raw(text.as_bytes())?;
         return Ok(Exit::Ok);
     }
-    let mut root = crate::Cli::command();
-    root.build();
     let mut command = &root;
     let mut name = "pd".to_owned();
     for part in &args.command {
@@ -72,12 +73,45 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     Ok(Exit::Ok)
 }
 
-/// The page of a command; that of `pd` itself has the groups of `pd --help`.
+/// Writes the pages of a command and of all below it.
+fn write_pages(command: &clap::Command, name: &str, dir: &Path) -> std::io::Result<()> {
+    std::fs::write(dir.join(format!("{name}.1")), page(command, name)?)?;
+    let mut shown = command.get_subcommands().filter(|sub| !sub.is_hide_set());
+    shown.try_for_each(|sub| write_pages(sub, &format!("{name}-{}", sub.get_name()), dir))
+}
+
+/// The page of a command. Only that of `pd` itself has the global options, and the groups of `pd --help`.
 fn page(command: &clap::Command, name: &str) -> std::io::Result<String> {
+    if name == "pd" {
+        return Ok(overview::add_headings(command, &render(command.clone(), name)?));
+    }
+    let Texts { examples, notes } = Texts::of(command);
+    let own = command.clone().mut_args(|arg| if arg.is_global_set() { arg.hide(true) } else { arg });
+    let own =
+        if notes.is_empty() { own.after_long_help(None) } else { own.after_long_help(notes.join("\n\n")) };
+    let mut page = render(own, name)?;
+    if let Some(examples) = examples {
+        let mut roff = Roff::new();
+        roff.control("SH", ["EXAMPLES"]).control("nf", []);
+        for line in examples.lines() {
+            roff.text([roman(line.strip_prefix("  ").unwrap_or(line))]);
+        }
+        let options = "\n.SH OPTIONS\n";
+        page = page.replacen(options, &format!("\n{}{options}", section(roff.control("fi", []))), 1);
+    }
+    let pointer = [roman("See "), bold("pd"), roman("(1), or "), bold("pd help options"), roman(".")];
+    Ok(format!("{page}{}\n", section(Roff::new().control("SH", ["GLOBAL OPTIONS"]).text(pointer))))
+}
+
+fn render(command: clap::Command, name: &str) -> std::io::Result<String> {
     let mut page = Vec::new();
-    clap_mangen::Man::new(command.clone()).title(name).render(&mut page)?;
-    let page = String::from_utf8(page).map_err(std::io::Error::other)?;
-    Ok(if name == "pd" { overview::add_headings(command, &page) } else { page })
+    clap_mangen::Man::new(command).title(name).render(&mut page)?;
+    String::from_utf8(page).map_err(std::io::Error::other)
+}
+
+/// The lines of a section, without the definition of the apostrophe that a page begins with.
+fn section(roff: &Roff) -> String {
+    roff.render().lines().skip_while(|line| !line.starts_with(".SH")).collect::<Vec<_>>().join("\n")
 }
 
 #[cfg(test)]
@@ -126,6 +160,20 @@ mod tests {
         for key in ["current"].iter().chain(&of_context).chain(&of_terminal) {
             assert!(section("CONFIG.TOML").contains(&format!("\\fB{key}\\fR \\fI=")), "{key}");
         }
+    }
+
+    #[test]
+    fn a_page_has_examples_before_options_and_only_that_of_pd_has_the_global_ones() {
+        let mut root = crate::Cli::command();
+        root.build();
+        let ack = page(root.find_subcommand("ack").unwrap(), "pd-ack").unwrap();
+        let sections: Vec<_> = ack.lines().filter_map(|line| line.strip_prefix(".SH ")).collect();
+        assert_eq!(
+            sections,
+            ["NAME", "SYNOPSIS", "DESCRIPTION", "EXAMPLES", "OPTIONS", "\"GLOBAL OPTIONS\""]
+        );
+        assert!(ack.contains("\n$ pd ack 12\n") && !ack.contains("no\\-pager"), "{ack}");
+        assert!(page(&root, "pd").unwrap().contains("no\\-pager"));
     }
 
     #[test]

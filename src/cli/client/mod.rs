@@ -5,6 +5,7 @@ pub(crate) mod complete;
 pub(crate) mod completions;
 pub(crate) mod context;
 pub(crate) mod help;
+pub(crate) mod help_layout;
 pub(crate) mod man;
 pub(crate) mod overview;
 pub(crate) mod spool;

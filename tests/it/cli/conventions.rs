@@ -145,6 +145,9 @@ async fn help_is_about_topics_and_commands() {
         ("help schedule show", "$ pd schedule show primary"),
         ("help", "Usage: pd"),
         ("ack --help", "$ pd ack 12"),
+        ("ack --help", "`pd help options`"),
+        ("schedule show -h", "$ pd schedule show primary"),
+        ("help options", "table, wide, json"),
     ] {
         let ran = world.pd(line).await;
         assert!(ran.stdout.contains(part) && ran.code == 0, "{line}: {}{}", ran.stdout, ran.stderr);

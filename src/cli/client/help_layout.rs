@@ -1,0 +1,90 @@
+//! The layout of a command's help and manual page: examples before options, and a pointer to the global options.
+//!
+//! Commands declare their examples as `after_long_help`. Parsing, completion and suggestions use them as declared.
+
+use clap::Command;
+
+const HEADING: &str = "Examples:";
+
+const TEMPLATE: &str = "{about-with-newline}\n{usage-heading} {usage}\n\n{before-help}{all-args}{after-help}";
+
+/// A command's `after_long_help`, in two parts.
+pub(super) struct Texts {
+    /// The indented lines below the heading.
+    pub(super) examples: Option<String>,
+    /// The paragraphs before and after them.
+    pub(super) notes: Vec<String>,
+}
+
+impl Texts {
+    pub(super) fn of(command: &Command) -> Self {
+        let text = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
+        let mut paragraphs = text.split("\n\n").filter(|paragraph| !paragraph.is_empty()).peekable();
+        let (mut examples, mut notes) = (None, Vec::new());
+        while let Some(paragraph) = paragraphs.next() {
+            let Some(first) = paragraph.strip_prefix(HEADING) else {
+                notes.push(paragraph.to_owned());
+                continue;
+            };
+            let mut lines = first.trim_start_matches('\n').to_owned();
+            while let Some(more) = paragraphs.next_if(|paragraph| paragraph.starts_with(' ')) {
+                lines = format!("{lines}\n\n{more}");
+            }
+            examples = Some(lines);
+        }
+        Self { examples, notes }
+    }
+}
+
+/// Lays out the help of all commands below `root`.
+pub(crate) fn apply(root: Command) -> Command {
+    // Not `hide`, which would also take `[OPTIONS]` out of the usage.
+    root.mut_args(
+        |arg| if arg.is_global_set() { arg.hide_short_help(true).hide_long_help(true) } else { arg },
+    )
+    .mut_subcommands(lay_out)
+}
+
+fn lay_out(command: Command) -> Command {
+    let (header, literal) = (*command.get_styles().get_header(), *command.get_styles().get_literal());
+    let pointer =
+        format!("Global options, such as -o json and --context: `{literal}pd help options{literal:#}`");
+    let Texts { examples, mut notes } = Texts::of(&command);
+    notes.push(pointer.clone());
+    let command = command.help_template(TEMPLATE).after_help(pointer).after_long_help(notes.join("\n\n"));
+    let command = match examples {
+        Some(examples) => command.before_help(format!("{header}{HEADING}{header:#}\n{examples}")),
+        None => command,
+    };
+    command.mut_subcommands(lay_out)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn notes_around_the_examples_are_kept() {
+        let text = "Before.\n\nExamples:\n  $ pd a\n\n  Or:\n  $ pd b\n\nKeys:\n  a\n\n  b";
+        let texts = Texts::of(&Command::new("pd").after_long_help(text));
+        assert_eq!(texts.examples.as_deref(), Some("  $ pd a\n\n  Or:\n  $ pd b"));
+        assert_eq!(texts.notes, ["Before.", "Keys:\n  a", "  b"]);
+    }
+
+    #[test]
+    fn each_command_shows_examples_first_and_points_to_the_global_options() {
+        fn check(command: &mut Command) {
+            for help in [command.render_help().to_string(), command.render_long_help().to_string()] {
+                let place = |text| help.find(text).unwrap_or(usize::MAX);
+                let options = place("\nArguments:").min(place("\nOptions:"));
+                assert!(command.has_subcommands() || place("\nExamples:\n  ") < options, "{help}");
+                assert!(help.trim_end().ends_with("`pd help options`"), "{help}");
+                assert!(!help.contains("Disable prompts"), "{help}");
+            }
+            command.get_subcommands_mut().for_each(check);
+        }
+        let mut root = crate::definition().term_width(100);
+        root.build();
+        root.get_subcommands_mut().for_each(check);
+    }
+}
