@@ -12,14 +12,15 @@ use std::time::Duration;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
+use pd_client::stream::Change;
 use pd_tui::message::Message;
 use pd_tui::model::{Model, Settings};
 use pd_tui::update::update;
 use pd_tui::view::view;
-use pd_wire::stream::{Change, Hello};
+use pd_wire::stream::Hello;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
-use serde_json::{Value, json};
+use serde_json::json;
 
 const INCIDENTS: u64 = 10_000;
 const FRAME_MAX: Duration = Duration::from_millis(8);
@@ -65,7 +66,7 @@ fn fill(model: &mut Model) {
     let hello = Hello { may_act: true, at: NOW.to_iso(), ..Hello::default() };
     update(model, Message::Change(Change::Hello(hello)));
     for number in 1..=INCIDENTS {
-        update(model, Message::Change(Change::Incident(incident(number, "triggered"))));
+        update(model, Message::Change(incident(number, "triggered")));
     }
     update(model, Message::Change(Change::Synced));
 }
@@ -80,7 +81,7 @@ fn frames(model: &mut Model, clock: &SystemClock) -> Vec<Duration> {
         let begun = clock.monotonic();
         let changed =
             incident(n as u64 * 17 % INCIDENTS + 1, if n % 2 == 0 { "acknowledged" } else { "triggered" });
-        update(model, Message::Change(Change::Incident(changed)));
+        update(model, Message::Change(changed));
         update(model, Message::Key(KeyEvent::new(code, KeyModifiers::NONE)));
         update(model, Message::Tick(NOW));
         terminal.draw(|frame| view(model, frame)).unwrap();
@@ -89,9 +90,9 @@ fn frames(model: &mut Model, clock: &SystemClock) -> Vec<Duration> {
     taken
 }
 
-fn incident(number: u64, status: &str) -> Value {
+fn incident(number: u64, status: &str) -> Change {
     let user = json!({"id": "P1A2B3C", "type": "user_reference", "summary": "ann of the database team"});
-    json!({"incident": {
+    let data = json!({"incident": {
         "id": format!("Q{number:013}"),
         "incident_number": number,
         "title": format!("disk of host-{number}.example.com is {} % full for 10 minutes", number % 100),
@@ -107,7 +108,8 @@ fn incident(number: u64, status: &str) -> Value {
         "html_url": format!("https://pd.example.com/i/{number}?s=0123456789abcdef"),
         "incident_key": format!("host-{number}/disk"),
         "pending_actions": [{"type": "escalate", "at": NOW.to_iso()}],
-    }})
+    }});
+    Change::parse("incident", &data.to_string()).unwrap()
 }
 
 /// The resident memory of this process.

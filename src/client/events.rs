@@ -2,16 +2,17 @@
 
 use http::Method;
 use pd_base::kind::EVENTS_V2;
+use pd_wire::rest::reference::Linked;
+use pd_wire::rest::service::Service;
 use serde_json::Value;
 
 use super::error::Error;
 use super::http::{Client, Request};
-use super::names::{self, NameMatch, display_name};
-use super::pages;
+use super::names::{self, NameMatch};
+use super::typed::Typed;
 
 /// The field of an event that names its service, until the service's routing key is looked up.
 pub const SERVICE_FIELD: &str = "service";
-const SERVICES_MAX: usize = 10_000;
 
 /// The routing key of a service. Users who may not see it get the masked key, which the server accepts in tests of
 /// events.
@@ -25,28 +26,24 @@ pub async fn routing_key(client: &Client, name: &str) -> Result<String, Error> {
 /// The id and the routing key of a service.
 async fn find_service(client: &Client, name: &str) -> Result<(String, String), Error> {
     let request = Request::get("/services").with("include[]", "integrations");
-    let services = pages::list(client, &request, "services", SERVICES_MAX).await?.items;
+    let services = client.all::<Service>(&request).await?;
     let not_found = |message| Error::NotFound { message, path: "/services".to_owned() };
     let service = match names::find(&services, name.strip_prefix("service/").unwrap_or(name)) {
         NameMatch::Exact(service) | NameMatch::Partial(service) => service,
         NameMatch::Ambiguous(several) => {
-            let candidate = |it: &&Value| {
-                format!("{} {}", it["id"].as_str().unwrap_or_default(), display_name(it).unwrap_or_default())
-            };
+            let candidate = |service: &&Typed<Service>| format!("{} {}", service.head.id, service.name);
             let candidates = several.iter().map(candidate).collect();
             return Err(Error::Ambiguous { name: name.to_owned(), candidates });
         }
         NameMatch::NoMatch => return Err(not_found(format!("no service is called `{name}`"))),
     };
-    let integrations = service["integrations"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let keyed = |it: &&Value| it["integration_key"].as_str().is_some_and(|key| !key.is_empty());
-    let found = integrations.iter().filter(keyed).min_by_key(|it| it["type"] != EVENTS_V2);
-    let key = found.and_then(|it| it["integration_key"].as_str()).map(str::to_owned);
-    let id = service["id"].as_str().unwrap_or_default().to_owned();
-    key.map(|key| (id, key)).ok_or_else(|| {
-        let name = display_name(service).unwrap_or_default();
-        not_found(format!("the service `{name}` has no integration that takes events"))
-    })
+    let integrations = service.integrations.iter().filter_map(Linked::object);
+    let keyed = integrations.filter(|integration| !integration.integration_key.is_empty());
+    let integration =
+        keyed.min_by_key(|integration| integration.head.kind != EVENTS_V2).ok_or_else(|| {
+            not_found(format!("the service `{}` has no integration that takes events", service.name))
+        })?;
+    Ok((service.head.id.clone(), integration.integration_key.clone()))
 }
 
 /// Sends an event of PagerDuty's Events API v2. Returns when the server has stored it durably.

@@ -111,8 +111,7 @@ impl Response {
     /// # Errors
     /// [`Error::InvalidResponse`].
     pub fn json<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        serde_json::from_slice(&self.body)
-            .map_err(|error| Error::InvalidResponse { url: self.url.clone(), reason: error.to_string() })
+        serde_json::from_slice(&self.body).map_err(|error| self.invalid(error.to_string()))
     }
 
     /// The field `name` of the body.
@@ -120,9 +119,12 @@ impl Response {
     /// # Errors
     /// [`Error::InvalidResponse`] if it is missing.
     pub fn field(&self, name: &str) -> Result<Value, Error> {
-        let missing =
-            || Error::InvalidResponse { url: self.url.clone(), reason: format!("it has no `{name}`") };
+        let missing = || self.invalid(format!("it has no `{name}`"));
         self.json::<Value>()?.get_mut(name).map(Value::take).ok_or_else(missing)
+    }
+
+    pub(super) fn invalid(&self, reason: String) -> Error {
+        Error::InvalidResponse { url: self.url.clone(), reason }
     }
 }
 

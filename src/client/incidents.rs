@@ -1,11 +1,13 @@
 //! Incidents: found by number, id or dedup key, and changed.
 
 use http::Method;
+use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
+use pd_wire::rest::note::Note;
 use serde_json::{Value, json};
 
 use super::error::Error;
 use super::http::{Client, Request};
-use super::pages;
+use super::typed::Typed;
 
 /// Maximum number of incidents that one request may change.
 const BULK_MAX: usize = 250;
@@ -37,33 +39,89 @@ impl IncidentName {
 /// How many of the latest incidents are searched for a number or the beginning of an id.
 const LATEST_MAX: usize = 1_000;
 
-/// Finds one incident. If several have the dedup key, this is the open one, or else the latest. A name that is none of
-/// these may be the beginning of an id, of an open or one of the latest incidents.
-///
-/// # Errors
-/// [`Error::NotFound`] if there is none, [`Error::Ambiguous`] if there are several.
-pub async fn find(client: &Client, name: &str) -> Result<Value, Error> {
-    let found = match IncidentName::guess(name) {
-        IncidentName::Number(text) | IncidentName::Id(text) => get(client, &text).await,
-        IncidentName::DedupKey(key) => by_key(client, &key).await,
-    };
-    match (found, IncidentName::guess(name)) {
-        // Some senders use numbers, or what looks like an id, as dedup keys.
-        (Err(Error::NotFound { .. }), IncidentName::Number(number)) => match by_key(client, name).await {
-            // PagerDuty cannot look up incidents by number.
-            Err(Error::NotFound { message, path }) if client.target().is_pagerduty() => {
-                by_number(client, &number).await?.ok_or(Error::NotFound { message, path })
+impl Client {
+    /// Finds one incident. If several have the dedup key, this is the open one, or else the latest. A name that is none
+    /// of these may be the beginning of an id, of an open or one of the latest incidents.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if there is none, [`Error::Ambiguous`] if there are several.
+    pub async fn find_incident(&self, name: &str) -> Result<Typed<Incident>, Error> {
+        let found = match IncidentName::guess(name) {
+            IncidentName::Number(text) | IncidentName::Id(text) => self.incident(&text).await,
+            IncidentName::DedupKey(key) => by_key(self, &key).await,
+        };
+        match (found, IncidentName::guess(name)) {
+            // Some senders use numbers, or what looks like an id, as dedup keys.
+            (Err(Error::NotFound { .. }), IncidentName::Number(number)) => match by_key(self, name).await {
+                // PagerDuty cannot look up incidents by number.
+                Err(error @ Error::NotFound { .. }) if self.target().is_pagerduty() => {
+                    by_number(self, &number).await?.ok_or(error)
+                }
+                found => found,
+            },
+            (Err(Error::NotFound { .. }), IncidentName::Id(_)) => by_key(self, name).await,
+            (Err(error @ Error::NotFound { .. }), IncidentName::DedupKey(_)) if is_id_prefix(name) => {
+                by_id_prefix(self, name).await?.ok_or(error)
             }
-            found => found,
-        },
-        (Err(Error::NotFound { .. }), IncidentName::Id(_)) => by_key(client, name).await,
-        (Err(Error::NotFound { message, path }), IncidentName::DedupKey(_)) if is_id_prefix(name) => {
-            match by_id_prefix(client, name).await? {
-                Some(found) => Ok(found),
-                None => Err(Error::NotFound { message, path }),
-            }
+            (found, _) => found,
         }
-        (found, _) => found,
+    }
+
+    /// The incident with this id or number.
+    ///
+    /// # Errors
+    /// As the server answered.
+    pub async fn incident(&self, id: &str) -> Result<Typed<Incident>, Error> {
+        self.one(&Request::get(format!("/incidents/{id}"))).await
+    }
+
+    /// Changes incidents, and returns their new states in the same order.
+    ///
+    /// # Errors
+    /// As the server answered for the first that it refused; those before it may be changed.
+    pub async fn change_incidents(&self, changes: &[IncidentUpdate]) -> Result<Vec<Typed<Incident>>, Error> {
+        let mut changed = Vec::new();
+        for incidents in changes.chunks(BULK_MAX) {
+            let request = Request::command(Method::PUT, "/incidents", json!({ "incidents": incidents }));
+            changed.extend(self.many(&request.with_key(self.fresh_key())).await?);
+        }
+        Ok(changed)
+    }
+
+    /// Snoozes incidents by id, and returns their new states; with `if_open` the server skips resolved ones.
+    ///
+    /// # Errors
+    /// As [`Self::change_incidents`].
+    pub async fn snooze_incidents(
+        &self,
+        ids: &[&str],
+        seconds: u64,
+        if_open: bool,
+    ) -> Result<Vec<Typed<Incident>>, Error> {
+        let mut changed = Vec::new();
+        if self.target().is_pagerduty() {
+            // PagerDuty snoozes one at a time.
+            for id in ids {
+                let path = format!("/incidents/{id}/snooze");
+                changed.push(self.submit(Method::POST, &path, json!({ "duration": seconds })).await?);
+            }
+            return Ok(changed);
+        }
+        for ids in ids.chunks(BULK_MAX) {
+            let incidents: Vec<_> =
+                ids.iter().map(|id| json!({"id": id, "type": "incident_reference"})).collect();
+            let body = json!({"duration": seconds, "incidents": incidents, "if_open": if_open});
+            let request = Request::command(Method::POST, "/incidents/snooze", body);
+            changed.extend(self.many(&request.with_key(self.fresh_key())).await?);
+        }
+        Ok(changed)
+    }
+
+    /// # Errors
+    /// As the server answered.
+    pub async fn add_note(&self, id: &str, content: &str) -> Result<Typed<Note>, Error> {
+        let body = json!({"note": {"content": content}});
+        self.submit(Method::POST, &format!("/incidents/{id}/notes"), body).await
     }
 }
 
@@ -73,111 +131,77 @@ fn is_id_prefix(name: &str) -> bool {
     plain && (4..14).contains(&name.len()) && name.starts_with(['Q', 'q'])
 }
 
-async fn by_number(client: &Client, number: &str) -> Result<Option<Value>, Error> {
+async fn by_number(client: &Client, number: &str) -> Result<Option<Typed<Incident>>, Error> {
     let latest = Request::get("/incidents").with("date_range", "all").with("sort_by", "incident_number:desc");
-    let mut found = pages::list(client, &latest, "incidents", LATEST_MAX).await?.items;
-    found.retain(|incident| incident["incident_number"].as_u64().is_some_and(|it| it.to_string() == number));
-    Ok(found.pop())
+    let found = client.list::<Incident>(&latest, LATEST_MAX).await?.items;
+    Ok(found.into_iter().rfind(|incident| incident.incident_number.to_string() == number))
 }
 
-async fn by_id_prefix(client: &Client, name: &str) -> Result<Option<Value>, Error> {
+async fn by_id_prefix(client: &Client, name: &str) -> Result<Option<Typed<Incident>>, Error> {
     let latest = Request::get("/incidents")
         .with("date_range", "all")
         .with("sort_by", "incident_number:desc")
         .with_pd_only("held", "all");
     let open = latest.clone().with("statuses[]", "triggered").with("statuses[]", "acknowledged");
-    let mut fitting: Vec<Value> = Vec::new();
+    let mut fitting: Vec<Typed<Incident>> = Vec::new();
     for request in [open, latest] {
-        for incident in pages::list(client, &request, "incidents", LATEST_MAX).await?.items {
-            let id = incident["id"].as_str().unwrap_or_default();
+        for incident in client.list::<Incident>(&request, LATEST_MAX).await?.items {
+            let id = &incident.head.id;
             let begins = id.get(..name.len()).is_some_and(|begin| begin.eq_ignore_ascii_case(name));
-            if begins && !fitting.iter().any(|other| other["id"] == incident["id"]) {
+            if begins && !fitting.iter().any(|other| other.head.id == *id) {
                 fitting.push(incident);
             }
         }
     }
     if fitting.len() > 1 {
-        let shown = |field: &Value| field.as_str().unwrap_or_default().to_owned();
-        let candidate =
-            |it: &Value| format!("{} #{} {}", shown(&it["id"]), it["incident_number"], shown(&it["title"]));
+        let candidate = |incident: &Typed<Incident>| {
+            format!("{} #{} {}", incident.head.id, incident.incident_number, incident.title)
+        };
         let candidates = fitting.iter().map(candidate).collect();
         return Err(Error::Ambiguous { name: name.to_owned(), candidates });
     }
     Ok(fitting.pop())
 }
 
-/// The incident with this id or number.
-///
-/// # Errors
-/// As the server answered.
-pub async fn get(client: &Client, id: &str) -> Result<Value, Error> {
-    client.fetch(&Request::get(format!("/incidents/{id}")), "incident").await
-}
-
-async fn by_key(client: &Client, key: &str) -> Result<Value, Error> {
+async fn by_key(client: &Client, key: &str) -> Result<Typed<Incident>, Error> {
     let request = Request::get("/incidents")
         .with("incident_key", key)
         .with_pd_only("held", "all")
         .with("date_range", "all")
         .with("sort_by", "incident_number:desc");
-    let found = pages::list(client, &request, "incidents", 100).await?.items;
-    let open = found.iter().position(|incident| incident["status"] != "resolved");
+    let found = client.list::<Incident>(&request, 100).await?.items;
+    let open = found.iter().position(|incident| incident.status != IncidentStatus::Resolved);
     let message = format!("no incident is called `{key}`");
     let not_found = Error::NotFound { message, path: "/incidents".to_owned() };
     found.into_iter().nth(open.unwrap_or(0)).ok_or(not_found)
 }
 
-/// Changes incidents, each as its object says, and returns their new states in the same order.
-///
-/// # Errors
-/// As the server answered for the first that it refused; those before it may be changed.
+/// [`Client::find_incident`], as JSON.
+pub async fn find(client: &Client, name: &str) -> Result<Value, Error> {
+    client.find_incident(name).await.map(Typed::into_json)
+}
+
+/// [`Client::incident`], as JSON.
+pub async fn get(client: &Client, id: &str) -> Result<Value, Error> {
+    client.incident(id).await.map(Typed::into_json)
+}
+
+/// [`Client::change_incidents`], as JSON.
 pub async fn change(client: &Client, changes: &[Value]) -> Result<Vec<Value>, Error> {
     let mut changed = Vec::new();
     for incidents in changes.chunks(BULK_MAX) {
-        let body = json!({ "incidents": incidents });
-        changed.extend(submit_many(client, Method::PUT, "/incidents", body).await?);
+        let request = Request::command(Method::PUT, "/incidents", json!({ "incidents": incidents }));
+        changed.extend(client.many::<Incident>(&request.with_key(client.fresh_key())).await?);
     }
-    Ok(changed)
+    Ok(changed.into_iter().map(Typed::into_json).collect())
 }
 
-/// Snoozes incidents by id; with `if_open` the server skips resolved ones. Returns as [`change`] does.
-///
-/// # Errors
-/// As [`change`].
+/// [`Client::snooze_incidents`], as JSON.
 pub async fn snooze(client: &Client, ids: &[&str], seconds: u64, if_open: bool) -> Result<Vec<Value>, Error> {
-    let mut changed = Vec::new();
-    if client.target().is_pagerduty() {
-        // PagerDuty snoozes one at a time.
-        for id in ids {
-            let body = json!({ "duration": seconds });
-            let path = format!("/incidents/{id}/snooze");
-            changed.push(submit(client, Method::POST, &path, body, "incident").await?);
-        }
-        return Ok(changed);
-    }
-    for ids in ids.chunks(BULK_MAX) {
-        let incidents: Vec<_> =
-            ids.iter().map(|id| json!({"id": id, "type": "incident_reference"})).collect();
-        let body = json!({"duration": seconds, "incidents": incidents, "if_open": if_open});
-        changed.extend(submit_many(client, Method::POST, "/incidents/snooze", body).await?);
-    }
-    Ok(changed)
+    Ok(client.snooze_incidents(ids, seconds, if_open).await?.into_iter().map(Typed::into_json).collect())
 }
 
-async fn submit_many(client: &Client, method: Method, path: &str, body: Value) -> Result<Vec<Value>, Error> {
-    match submit(client, method, path, body, "incidents").await? {
-        Value::Array(incidents) => Ok(incidents),
-        _ => {
-            let reason = "its `incidents` are no list".to_owned();
-            Err(Error::InvalidResponse { url: client.target().display_urls(), reason })
-        }
-    }
-}
-
-/// Sends a command and returns the field `name` of the response.
-///
-/// # Errors
-/// As the server answered.
+/// [`Client::submit`], as JSON.
 pub async fn submit(
     client: &Client,
     method: Method,
@@ -185,17 +209,12 @@ pub async fn submit(
     body: Value,
     name: &str,
 ) -> Result<Value, Error> {
-    let request = Request::command(method, path, body).with_key(client.fresh_key());
-    client.fetch(&request, name).await
+    client.fetch(&Request::command(method, path, body).with_key(client.fresh_key()), name).await
 }
 
-/// Adds a note and returns it.
-///
-/// # Errors
-/// As the server answered.
+/// [`Client::add_note`], as JSON.
 pub async fn add_note(client: &Client, id: &str, content: &str) -> Result<Value, Error> {
-    let body = json!({"note": {"content": content}});
-    submit(client, Method::POST, &format!("/incidents/{id}/notes"), body, "note").await
+    client.add_note(id, content).await.map(Typed::into_json)
 }
 
 #[cfg(test)]

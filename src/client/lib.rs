@@ -2,6 +2,7 @@
 //!
 //! - [`contexts`]: the user's servers, with their tokens.
 //! - [`Client`]: requests, with timeouts, bounded retries and typed errors.
+//! - [`Typed`]: what a response says, as a type of `wire` and as JSON.
 //! - [`events`], [`incidents`]: the most frequent requests.
 //! - [`names`]: finds resources by name.
 //! - [`pagerduty`], [`opsgenie`], [`grafana_oncall`]: read and translate an account; [`import`] has what they share.
@@ -27,7 +28,9 @@ pub mod stream;
 mod target;
 pub mod times;
 pub mod token;
+mod typed;
 
 pub use error::Error;
 pub use http::{Client, Request, Response, Timeouts};
 pub use target::{Secret, ServerKind, Target};
+pub use typed::{Listed, Typed};

@@ -1,24 +1,24 @@
 //! Finds objects by name, with one rule for all kinds, and shortens lists of names. Pure.
 
-use std::borrow::Cow;
+use std::borrow::{Borrow, Cow};
 
 use pd_base::address::email;
 use serde_json::Value;
 
 #[derive(Clone, PartialEq, Debug)]
-pub enum NameMatch<'v> {
+pub enum NameMatch<'v, T> {
     /// One match of a complete name.
-    Exact(&'v Value),
+    Exact(&'v T),
     /// One match of a part of a name.
-    Partial(&'v Value),
+    Partial(&'v T),
     /// Several equally good matches.
-    Ambiguous(Vec<&'v Value>),
+    Ambiguous(Vec<&'v T>),
     NoMatch,
 }
 
 /// Finds what `name` means. The first rule that fits anything decides: an id, name, label or e-mail address as it is
 /// written; the same in any letter case; the beginning of one of them; a part of a name.
-pub fn find<'v>(found: &'v [Value], name: &str) -> NameMatch<'v> {
+pub fn find<'v, T: Borrow<Value>>(found: &'v [T], name: &str) -> NameMatch<'v, T> {
     let typed = collapse_spaces(&email_address(name));
     let folded = typed.to_lowercase();
     if typed.is_empty() {
@@ -34,7 +34,7 @@ pub fn find<'v>(found: &'v [Value], name: &str) -> NameMatch<'v> {
     let fits: [&dyn Fn(&Value) -> bool; 4] = [&exact, &whole, &begins, &part];
     for (n, fits) in fits.into_iter().enumerate() {
         let is_whole = n < 2;
-        let mut fitting: Vec<&Value> = found.iter().filter(|it| fits(it)).collect();
+        let mut fitting: Vec<&T> = found.iter().filter(|it| fits(T::borrow(it))).collect();
         match (fitting.len(), is_whole) {
             (0, _) => {}
             (1, true) => return NameMatch::Exact(fitting.remove(0)),

@@ -1,24 +1,29 @@
 //! Live changes of the server: the events of `GET /stream`.
 
+mod change;
 pub mod decode;
 mod follow;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use serde::de::DeserializeOwned;
-use serde_json::Value;
+use pd_base::clock::{SharedClock, within};
 
+pub use self::change::Change;
 use self::decode::{Decoder, RawEvent};
 pub use self::follow::{StreamFollower, StreamUpdate};
-use pd_base::clock::{SharedClock, within};
-use pd_wire::stream::{Change, Event};
-
 use super::error::Error;
 use super::http::{Client, Connection};
 
 /// The server sends something every ten seconds, so a connection that is silent for this long is broken.
 pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Clone, PartialEq, Debug)]
+pub struct Event {
+    /// If present, everything up to here was sent.
+    pub id: Option<String>,
+    pub change: Change,
+}
 
 #[derive(Debug)]
 pub struct Stream {
@@ -78,58 +83,21 @@ impl Stream {
     }
 }
 
-fn parse_event(sent: RawEvent) -> Result<Event, String> {
-    fn json<T: DeserializeOwned>(sent: &RawEvent) -> Result<T, String> {
-        serde_json::from_str(&sent.data).map_err(|error| format!("in an event `{}`: {error}", sent.name))
-    }
-    let value = || json::<Value>(&sent);
-    let change = match sent.name.as_str() {
-        "hello" => Change::Hello(json(&sent)?),
-        "synced" => Change::Synced,
-        "incident" => Change::Incident(value()?),
-        "incident_gone" => Change::IncidentGone(value()?),
-        "log_entry" => Change::LogEntry(value()?),
-        "oncalls" => Change::Oncalls(value()?),
-        "services" => Change::Services(value()?),
-        "status" => Change::Status(value()?),
-        "traffic" => Change::Traffic(value()?),
-        other => Change::Other(other.to_owned()),
-    };
-    Ok(Event { id: sent.id, change })
+fn parse_event(RawEvent { name, data, id }: RawEvent) -> Result<Event, String> {
+    let change = Change::parse(&name, &data).map_err(|error| format!("in an event `{name}`: {error}"))?;
+    Ok(Event { id, change })
 }
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
 
-    fn event(name: &str, data: &str) -> Result<Event, String> {
-        parse_event(RawEvent { name: name.to_owned(), data: data.to_owned(), id: Some("1-2".to_owned()) })
-    }
-
     #[test]
-    fn understands_each_kind_or_says_what_is_wrong() {
-        let whole = |change| Event { id: Some("1-2".to_owned()), change };
-        let object = serde_json::json!({"a": 1});
-        for (name, change) in [
-            ("synced", Change::Synced),
-            ("incident", Change::Incident(object.clone())),
-            ("incident_gone", Change::IncidentGone(object.clone())),
-            ("log_entry", Change::LogEntry(object.clone())),
-            ("oncalls", Change::Oncalls(object.clone())),
-            ("services", Change::Services(object.clone())),
-            ("status", Change::Status(object.clone())),
-            ("traffic", Change::Traffic(object)),
-            ("of_next_year", Change::Other("of_next_year".to_owned())),
-        ] {
-            assert_eq!(event(name, r#"{"a":1}"#).unwrap(), whole(change), "{name}");
-        }
-        let hello = r#"{"version":"1","node":"a","at":"2026-01-01T00:00:00Z","resumed":true,"new":1}"#;
-        let Change::Hello(hello) = event("hello", hello).unwrap().change else { panic!("no hello") };
-        assert!(hello.resumed && hello.user.is_none() && !hello.may_act);
-        assert!(event("hello", "{}").unwrap_err().contains("missing field"));
-        assert!(event("incident", "{").unwrap_err().starts_with("in an event `incident`: "));
-        // The data of an unknown event is not parsed.
-        assert!(event("of_next_year", "{").is_ok());
+    fn an_event_keeps_its_id_and_an_error_names_it() {
+        let id = || Some("1-2".to_owned());
+        let event =
+            |name: &str| parse_event(RawEvent { name: name.to_owned(), data: "{".to_owned(), id: id() });
+        assert_eq!(event("synced"), Ok(Event { id: id(), change: Change::Synced }));
+        assert!(event("incident").is_err_and(|reason| reason.starts_with("in an event `incident`: ")));
     }
 }

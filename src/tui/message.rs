@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crossterm::event::{KeyEvent, MouseEvent};
 use pd_base::time::Timestamp;
-use pd_wire::stream::Change;
+use pd_client::stream::Change;
 
 use super::model::StoryLine;
 use super::model::action_queue::{QueuedAction, Target};

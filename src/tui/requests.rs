@@ -9,16 +9,24 @@ pub(super) use oncall_data::load_oncall_data;
 use http::Method;
 use pd_base::backoff::Backoff;
 use pd_base::ids::SharedIds;
-use pd_client::{Client, Error, Request, pages};
-use serde_json::{Value, json};
+use pd_base::kind::Kind;
+use pd_client::{Client, Error, Listed, Request};
+use pd_wire::rest::alert;
+use pd_wire::rest::escalation_policy::EscalationPolicy;
+use pd_wire::rest::incident::{IncidentStatus, IncidentUpdate, NewAssignment};
+use pd_wire::rest::log_entry::LogEntry;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::undo::Undo;
+use pd_wire::rest::user::User;
+use serde_json::json;
 
 use super::message::{Message, Outcome};
 use super::model::action_queue::{IncidentAction, QueuedAction, Target};
 use super::model::data::LogLine;
 use super::model::detail::{Alert, LINES};
 use super::model::overlay::Assignee;
-use super::model::read::{Reference, items, name, text};
-use super::text::count;
+use super::model::read::Reference;
+use super::text::{clean, count};
 
 /// Maximum number of alerts loaded for an incident.
 const ALERTS: usize = 100;
@@ -30,9 +38,9 @@ pub(super) const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duratio
 /// The latest lines of a timeline, in chronological order.
 pub(super) async fn timeline(client: Client, number: u64, id: String) -> Message {
     let request = Request::get(format!("/incidents/{id}/log_entries"));
-    let result = pages::list(&client, &request, "log_entries", LINES).await;
-    let read = |listed: pages::PagedItems| {
-        let mut lines: Vec<_> = listed.items.iter().filter_map(LogLine::read).collect();
+    let result = client.list(&request, LINES).await;
+    let read = |listed: Listed<LogEntry>| {
+        let mut lines: Vec<_> = listed.items.iter().filter_map(|entry| LogLine::read(entry)).collect();
         // They come newest first; lines of the same second keep their order.
         lines.reverse();
         lines.sort_by_key(|line| line.at);
@@ -46,8 +54,8 @@ pub(super) async fn timeline(client: Client, number: u64, id: String) -> Message
 
 pub(super) async fn alerts(client: Client, number: u64, id: String) -> Message {
     let request = Request::get(format!("/incidents/{id}/alerts"));
-    let result = pages::list(&client, &request, "alerts", ALERTS).await;
-    let read = |listed: pages::PagedItems| Alert::read_all(&Value::Array(listed.items));
+    let result = client.list(&request, ALERTS).await;
+    let read = |listed: Listed<alert::Alert>| listed.items.iter().map(|alert| Alert::read(alert)).collect();
     Message::Alerts { number, result: result.map(read).map_err(|error| error.to_string()) }
 }
 
@@ -57,12 +65,13 @@ pub(super) async fn assignees(client: Client) -> Message {
 }
 
 async fn list_assignees(client: &Client) -> Result<Vec<Assignee>, Error> {
-    let named = |it: &Value| Reference { id: text(&it["id"]), name: name(it) };
-    let users = pages::list(client, &Request::get("/users"), "users", PEOPLE).await?.items;
-    let policies = Request::get("/escalation_policies");
-    let policies = pages::list(client, &policies, "escalation_policies", PEOPLE).await?.items;
-    let users = users.iter().map(|it| Assignee::User(named(it)));
-    Ok(users.chain(policies.iter().map(|it| Assignee::Policy(named(it)))).collect())
+    let users = client.list::<User>(&Request::get("/users"), PEOPLE).await?.items;
+    let policies =
+        client.list::<EscalationPolicy>(&Request::get("/escalation_policies"), PEOPLE).await?.items;
+    let users = users.iter().map(|user| Assignee::User(Reference::named(&user.head, &user.name)));
+    let policies =
+        policies.iter().map(|policy| Assignee::Policy(Reference::named(&policy.head, &policy.name)));
+    Ok(users.chain(policies).collect())
 }
 
 /// Sends an action to the server.
@@ -81,29 +90,32 @@ pub(super) async fn send_action(client: Client, ids: SharedIds, act: QueuedActio
 /// Sends it with its idempotency key: however often it is sent, it is done once.
 async fn perform(client: &Client, act: &QueuedAction) -> Result<Option<String>, Error> {
     let refer = |id: &str| json!({"id": id, "type": "incident_reference"});
-    let change = |fields: &dyn Fn(&Target) -> Value| {
-        let one = |target: &Target| {
-            let mut change = fields(target);
-            change["id"] = target.id.clone().into();
-            change["type"] = "incident_reference".into();
-            change
+    let put = |change: &dyn Fn(&Target) -> IncidentUpdate| {
+        let one = |target: &Target| IncidentUpdate {
+            id: Some(target.id.clone()),
+            kind: Some("incident_reference".to_owned()),
+            ..change(target)
         };
-        json!({"incidents": act.targets.iter().map(one).collect::<Vec<_>>()})
+        let incidents: Vec<_> = act.targets.iter().map(one).collect();
+        Request::command(Method::PUT, "/incidents", json!({ "incidents": incidents }))
     };
-    let put = |body| Request::command(Method::PUT, "/incidents", body);
+    let rest = IncidentUpdate::default;
+    // `if_open` skips incidents that are resolved by now, instead of rejecting the whole request.
+    let set = |status| put(&|_| IncidentUpdate { status: Some(status), if_open: true, ..rest() });
     let request = match &act.action {
-        // `if_open` skips incidents that are resolved by now, instead of rejecting the whole request.
-        IncidentAction::Acknowledge => put(change(&|_| json!({"status": "acknowledged", "if_open": true}))),
-        IncidentAction::Resolve => put(change(&|_| json!({"status": "resolved", "if_open": true}))),
-        IncidentAction::Escalate => put(change(&|it| json!({"escalation_level": it.level + 1}))),
+        IncidentAction::Acknowledge => set(IncidentStatus::Acknowledged),
+        IncidentAction::Resolve => set(IncidentStatus::Resolved),
+        IncidentAction::Escalate => {
+            put(&|target| IncidentUpdate { escalation_level: Some(target.level.saturating_add(1)), ..rest() })
+        }
         IncidentAction::AssignUsers(users) => {
-            let assignee = |it: &Reference| json!({"assignee": {"id": it.id, "type": "user_reference"}});
-            let users: Vec<_> = users.iter().map(assignee).collect();
-            put(change(&|_| json!({"assignments": users})))
+            let assign =
+                |user: &Reference| NewAssignment { assignee: ReferenceInput::new(Kind::User, &user.id) };
+            put(&|_| IncidentUpdate { assignments: Some(users.iter().map(assign).collect()), ..rest() })
         }
         IncidentAction::AssignPolicy(policy) => {
-            let policy = json!({"id": policy.id, "type": "escalation_policy_reference"});
-            put(change(&|_| json!({"escalation_policy": policy})))
+            let policy = ReferenceInput::new(Kind::Policy, &policy.id);
+            put(&|_| IncidentUpdate { escalation_policy: Some(policy.clone()), ..rest() })
         }
         IncidentAction::Snooze(seconds) => {
             let all: Vec<_> = act.targets.iter().map(|it| refer(&it.id)).collect();
@@ -136,21 +148,23 @@ async fn note(client: &Client, act: &QueuedAction, content: &str) -> Result<(), 
 /// Undoes the last action; returns what the server did.
 async fn undo(client: &Client, act: &QueuedAction) -> Result<String, Error> {
     let request = Request::command(Method::POST, "/undo", json!({})).with_key(act.key.clone());
-    let answer = client.send(&request).await?;
-    Ok(undone(&answer.field("undo")?))
+    let undo = client.one::<Undo>(&request).await?;
+    Ok(undone(&undo))
 }
 
 /// `undid acknowledge of #12, #13`, and which incidents were left as they are, with the reason.
-fn undone(undo: &Value) -> String {
-    let action = text(&undo["action"]).replace('_', " ");
-    let restored: Vec<_> = items(&undo["incidents"]).map(|it| short(&text(&it["summary"]))).collect();
+fn undone(undo: &Undo) -> String {
+    let action = clean(&undo.action).replace('_', " ");
+    let restored: Vec<_> = undo.incidents.iter().map(|incident| short(incident.name())).collect();
     let of = match restored.len() {
         0 => String::new(),
         1..=3 => format!(" of {}", restored.join(", ")),
         many => format!(" of {}", count(many, "incident")),
     };
-    let left: Vec<_> = items(&undo["left"])
-        .map(|it| format!("{} as it is: {}", short(&text(&it["incident"]["summary"])), text(&it["reason"])))
+    let left: Vec<_> = undo
+        .left
+        .iter()
+        .map(|left| format!("{} as it is: {}", short(left.incident.name()), clean(&left.reason)))
         .collect();
     let left = match left.as_slice() {
         [] => String::new(),
@@ -165,7 +179,7 @@ fn undone(undo: &Value) -> String {
 
 /// `#12` of `[#12] disk full`.
 fn short(summary: &str) -> String {
-    summary.strip_prefix('[').and_then(|rest| rest.split(']').next()).unwrap_or(summary).to_owned()
+    clean(summary.strip_prefix('[').and_then(|rest| rest.split(']').next()).unwrap_or(summary))
 }
 
 #[cfg(test)]
@@ -191,7 +205,7 @@ mod tests {
             ),
         ] {
             let undo = json!({"action": "acknowledge", "incidents": incidents, "left": left});
-            assert_eq!(undone(&undo), expected);
+            assert_eq!(undone(&crate::tests::wire(&undo)), expected);
         }
     }
 }

@@ -5,4 +5,5 @@ pub mod event;
 pub mod rest;
 pub mod status;
 pub mod stream;
+pub mod tolerant;
 pub mod webhook;

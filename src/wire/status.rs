@@ -3,47 +3,42 @@
 use serde::{Deserialize, Serialize};
 
 use super::rest::envelope::named;
+use super::tolerant::or_default;
 
 /// Age from which the oldest work of a stage is overdue.
 pub const OVERDUE_SECONDS: f64 = 30.0;
 
 /// `GET /health`: whether the process accepts events.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Health {
     /// The status code is 200 if true, 503 if not.
     pub ready: bool,
     /// What prevents it, each with what to do about it; empty if nothing does.
-    #[serde(default)]
     pub why_not: Vec<String>,
 }
 
 /// Status of one process.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Process {
     #[serde(flatten)]
     pub health: Health,
     pub version: String,
     /// Newest format of stored data that it supports; 0: the first release, which does not report it.
-    #[serde(default)]
     pub newest_format: u16,
     pub node: String,
     /// Id of the process, new at every start.
     pub process: String,
     /// ISO 8601.
     pub started_at: String,
-    #[serde(default)]
     pub stages: Vec<Stage>,
-    #[serde(default)]
     pub stores: Vec<Store>,
-    #[serde(default)]
     pub load: Load,
-    #[serde(default)]
     pub jobs: Vec<Job>,
     /// Those that send messages.
-    #[serde(default)]
     pub providers: Vec<Provider>,
     /// Problems that need attention although the process is ready.
-    #[serde(default)]
     pub hints: Vec<String>,
 }
 
@@ -181,8 +176,9 @@ pub struct StoreNode {
 
 /// A process of the installation, as it last reported itself.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ProcessReport {
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "or_default")]
     pub process: Process,
     /// When it reported, ISO 8601.
     pub told_at: String,
@@ -190,20 +186,18 @@ pub struct ProcessReport {
 
 /// `GET /status`: the process, and what its replica of the installation shows.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Status {
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "or_default")]
     pub process: Process,
     /// The process's clock, ISO 8601 with milliseconds.
     pub now: String,
     pub incidents: IncidentCounts,
     /// The format of stored data that the installation uses.
-    #[serde(default)]
     pub format: u16,
     /// All processes of the installation, this one included; empty where there can only be one.
-    #[serde(default)]
     pub processes: Vec<ProcessReport>,
     /// Doors that are consumed.
-    #[serde(default)]
     pub doors: Vec<Door>,
     pub quarantine: Quarantine,
 }

@@ -26,35 +26,22 @@ pub struct Hello {
     pub may_act: bool,
 }
 
-/// The content of an event. The event's name is the kind of change.
-#[derive(Clone, PartialEq, Debug)]
-pub enum Change {
-    /// `hello`.
-    Hello(Hello),
-    /// `synced`: the current state was sent.
-    Synced,
-    /// `incident`: as `GET /incidents/{id}` shows it, `{"incident": …}`.
-    Incident(Value),
-    /// `incident_gone`: the incident was archived: `{"id": …, "incident_number": …}`.
-    IncidentGone(Value),
-    /// `log_entry`: a new entry of a timeline, as `GET /log_entries/{id}` shows it, `{"log_entry": …}`; pages, messages
-    /// and their outcomes are among them.
-    LogEntry(Value),
-    /// `oncalls`: who is on call now, as `GET /oncalls` shows it, `{"oncalls": […]}`; all of it, whenever it changes.
-    Oncalls(Value),
-    /// `services`: as `GET /services` shows them, `{"services": […]}`; all of them, whenever one changes.
-    Services(Value),
-    /// `status`: as `GET /status` shows it; at most every five seconds.
-    Status(Value),
-    /// `traffic`: events accepted in each of the last 60 minutes, the newest last: `{"events": [n; 60]}`.
-    Traffic(Value),
-    /// From a later release; ignore it.
-    Other(String),
+impl Hello {
+    pub fn user_id(&self) -> Option<&str> {
+        self.user.as_ref()?.get("id")?.as_str()
+    }
 }
 
-#[derive(Clone, PartialEq, Debug)]
-pub struct Event {
-    /// If present, everything up to here was sent.
-    pub id: Option<String>,
-    pub change: Change,
+/// `incident_gone`: the incident was archived.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Gone {
+    pub id: String,
+    pub incident_number: u64,
+}
+
+/// `traffic`.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Traffic {
+    /// Events accepted in each of the last 60 minutes, the newest last.
+    pub events: Vec<u64>,
 }

@@ -174,7 +174,8 @@ pub struct Reference {
 }
 
 /// A subscription to events of incidents.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Subscription {
     #[serde(flatten)]
     pub head: rest::reference::Reference,
@@ -187,7 +188,7 @@ pub struct Subscription {
     pub filter: Filter,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct DeliveryMethod {
     pub id: String,
     /// Always `http_delivery_method`.
@@ -195,13 +196,10 @@ pub struct DeliveryMethod {
     pub kind: String,
     pub url: String,
     /// Their values are hidden.
-    #[serde(default)]
     pub custom_headers: Vec<Header>,
     /// Signs the events. Only the answer to the creation has it.
-    #[serde(default)]
     pub secret: Option<String>,
     /// Whether it gets no events for now, because its receiver has failed.
-    #[serde(default)]
     pub temporarily_disabled: bool,
 }
 
@@ -213,7 +211,7 @@ pub struct Header {
 }
 
 /// Whose incidents a subscription gets.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Filter {
     /// `account_reference`, `service_reference` or `team_reference`.
     #[serde(rename = "type")]

@@ -63,7 +63,7 @@ fn show(view: &View<'_>, change: &ChangeEvent) -> wire::ChangeEvent {
     let report = &change.report;
     wire::ChangeEvent {
         id: change.id.to_string(),
-        kind: "change_event",
+        kind: "change_event".to_owned(),
         summary: report.summary.to_string(),
         timestamp: change.at.to_iso(),
         source: report.source.as_deref().map(str::to_owned),

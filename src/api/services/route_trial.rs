@@ -87,7 +87,7 @@ pub(crate) fn predicted_route(
         incident: incident.map(|incident| wire::RouteIncident {
             existing: before.map(|before| view.incident_reference(before)),
             title: incident.title.to_string(),
-            urgency: crate::view::urgency(incident.urgency),
+            urgency: crate::view::urgency(incident.urgency).into(),
             priority: incident.priority.and_then(|id| view.priority(id)).map(|priority| priority.name),
             hold: incident.hold.as_ref().map(|hold| view.hold(hold)),
         }),

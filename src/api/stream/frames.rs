@@ -6,6 +6,7 @@ use pd_domain::id::IncidentNumber;
 use pd_domain::incidents::state::State;
 use pd_domain::privacy::Viewer;
 use pd_wire::rest::envelope::One;
+use pd_wire::stream::Gone;
 use serde::Serialize;
 
 use super::changes::Changes;
@@ -149,7 +150,7 @@ impl<'a> EventRenderer<'a> {
             }
             Item::Archived(number) => {
                 let id = view.incident_id(number);
-                frames.add("incident_gone", &serde_json::json!({"id": id, "incident_number": number.0}));
+                frames.add("incident_gone", &Gone { id, incident_number: number.0 });
             }
         }
     }

@@ -369,6 +369,6 @@ fn epoch(state: &State) -> u32 {
     state.account.as_ref().map_or(0, |account| account.epoch)
 }
 
-fn events(traffic: &[u64]) -> serde_json::Value {
-    serde_json::json!({ "events": traffic })
+fn events(traffic: &[u64]) -> pd_wire::stream::Traffic {
+    pd_wire::stream::Traffic { events: traffic.to_vec() }
 }

@@ -40,14 +40,14 @@ impl View<'_> {
         wire::Alert {
             head: self.alert_head(incident, index, alert),
             created_at: alert.created_at.to_iso(),
-            status: alert_status(alert),
+            status: alert_status(alert).into(),
             resolved_at: alert.resolved_at.map(|at| at.to_iso()),
             alert_key: alert.dedup_key.to_string(),
             service: self.service_link(incident.service, "services"),
             first_trigger_log_entry: self.first_trigger_reference(incident),
             incident: self.incident_reference(incident),
             suppressed: incident.hold.as_ref().is_some_and(|hold| hold.reason == HoldReason::Suppressed),
-            severity: severity(alert.severity()),
+            severity: severity(alert.severity()).into(),
             integration: self.integration_reference(incident.service, alert.integration),
             body: body(alert, first),
             events: alert.events,
@@ -75,7 +75,7 @@ impl View<'_> {
             Which::Latest => alert.latest_at,
         };
         WireEvent {
-            which,
+            which: which.into(),
             alert: Reference {
                 kind: "alert_reference".to_owned(),
                 ..self.alert_head(incident, index, alert)
@@ -111,7 +111,7 @@ fn body(alert: &Alert, first: Option<&StoredEvent>) -> wire::AlertBody {
         contexts: contexts(&said),
         details: details.clone(),
         cef_details: wire::CefDetails {
-            severity: severity(alert.severity()),
+            severity: severity(alert.severity()).into(),
             dedup_key: alert.dedup_key.to_string(),
             // The state has only a shortened text.
             description: text(payload.summary).unwrap_or_else(|| digest.summary.to_string()),

@@ -94,9 +94,9 @@ impl View<'_> {
             description: Some(title.to_string()),
             created_at: created_at.to_iso(),
             updated_at: updated_at.to_iso(),
-            status: status(present_status),
+            status: status(present_status).into(),
             incident_key: key.map(ToString::to_string),
-            urgency: urgency(*present_urgency),
+            urgency: urgency(*present_urgency).into(),
             service: self.service_link(*service, "services"),
             assignments: self.assignments(incident),
             assigned_via: assigned_via(incident).to_owned(),
@@ -237,7 +237,7 @@ fn pending_actions(incident: &Incident) -> Vec<wire::PendingAction> {
     let action = |(at, kind, to): (Timestamp, &str, Option<Urgency>)| wire::PendingAction {
         kind: kind.to_owned(),
         at: at.to_iso(),
-        to: to.map(urgency),
+        to: to.map(|to| urgency(to).into()),
     };
     pending.into_iter().flatten().map(action).collect()
 }

@@ -24,7 +24,7 @@ impl View<'_> {
             created_at: service.created_at.to_iso(),
             status: self.service_status(service).to_owned(),
             last_incident_timestamp: None,
-            escalation_policy: self.policy_link_boxed(service),
+            escalation_policy: self.policy_link(service.escalation_policy, "escalation_policies"),
             teams: self.teams_of(service.escalation_policy),
             integrations: service.integrations.iter().map(|it| self.integration_link(service, it)).collect(),
             acknowledgement_timeout: service.acknowledgement_timeout.map(|timeout| timeout.as_secs()),
@@ -64,16 +64,6 @@ impl View<'_> {
         let open = self.state.window_ends.iter().rev().take_while(|(end, _)| *end > self.now);
         open.filter_map(|(_, id)| self.state.windows.get(id))
             .any(|it| it.is_running(self.now) && it.condition.is_none() && it.covers(service.id))
-    }
-
-    fn policy_link_boxed(
-        &self,
-        service: &Service,
-    ) -> Linked<Box<pd_wire::rest::escalation_policy::EscalationPolicy>> {
-        match self.policy_link(service.escalation_policy, "escalation_policies") {
-            Linked::Object(policy) => Linked::Object(Box::new(policy)),
-            Linked::Reference(reference) => Linked::Reference(reference),
-        }
     }
 
     fn integration_link(

@@ -40,7 +40,7 @@ impl View<'_> {
         incident: &Incident,
         index: u32,
         entry: &LogEntry,
-        linked: Linked<Box<pd_wire::rest::incident::Incident>>,
+        linked: Linked<pd_wire::rest::incident::Incident>,
     ) -> wire::LogEntry {
         let id = self.id_key.encode(LongId::LogEntry(incident.number, index));
         let summary = self.entry_text(incident, entry);
@@ -85,9 +85,9 @@ impl View<'_> {
         })
     }
 
-    fn incident_link(&self, incident: &Incident) -> Linked<Box<pd_wire::rest::incident::Incident>> {
+    fn incident_link(&self, incident: &Incident) -> Linked<pd_wire::rest::incident::Incident> {
         if self.query.includes("incidents") {
-            Linked::Object(Box::new(Box::new(self.incident(incident))))
+            Linked::Object(Box::new(self.incident(incident)))
         } else {
             Linked::Reference(self.incident_reference(incident))
         }

@@ -64,7 +64,7 @@ impl View<'_> {
             head: self.head(user),
             name: user.name.to_string(),
             email: self.open(user, &user.email),
-            role: role(user.role),
+            role: role(user.role).into(),
             time_zone: user.time_zone.to_string(),
             color: Some(user.color.to_string()),
             job_title: user.job_title.as_deref().map(str::to_owned),
@@ -159,7 +159,7 @@ impl View<'_> {
         wire_rule::NotificationRule {
             head: self.rule_head(user, rule),
             start_delay_in_minutes: minutes(rule),
-            urgency: super::urgency(rule.urgency),
+            urgency: super::urgency(rule.urgency).into(),
             contact_method: self.rule_method(user, rule),
         }
     }
@@ -172,9 +172,9 @@ impl View<'_> {
     ) -> Option<wire_rule::HandoffRule> {
         Some(wire_rule::HandoffRule {
             handoff_type: match rule.on {
-                Occasion::ShiftStart => wire_rule::HandoffType::Oncall,
-                Occasion::ShiftEnd => wire_rule::HandoffType::Offcall,
-                Occasion::Handoff => wire_rule::HandoffType::Both,
+                Occasion::ShiftStart => wire_rule::HandoffType::Oncall.into(),
+                Occasion::ShiftEnd => wire_rule::HandoffType::Offcall.into(),
+                Occasion::Handoff => wire_rule::HandoffType::Both.into(),
                 Occasion::Page | Occasion::Acknowledged | Occasion::Resolved => return None,
             },
             id: rule.id.to_string(),
@@ -187,14 +187,14 @@ impl View<'_> {
     pub(crate) fn status_rule(&self, user: &User, rule: &NotificationRule) -> Option<wire_rule::StatusRule> {
         Some(wire_rule::StatusRule {
             status: match rule.on {
-                Occasion::Acknowledged => wire_rule::NewStatus::Acknowledged,
-                Occasion::Resolved => wire_rule::NewStatus::Resolved,
+                Occasion::Acknowledged => wire_rule::NewStatus::Acknowledged.into(),
+                Occasion::Resolved => wire_rule::NewStatus::Resolved.into(),
                 Occasion::Page | Occasion::ShiftStart | Occasion::ShiftEnd | Occasion::Handoff => {
                     return None;
                 }
             },
             id: rule.id.to_string(),
-            urgency: super::urgency(rule.urgency),
+            urgency: super::urgency(rule.urgency).into(),
             contact_method: self.rule_method(user, rule),
         })
     }

@@ -11,9 +11,8 @@ use serde_json::Value;
 use self::poll::Poller;
 pub(crate) use self::seen::SeenIds;
 use pd_base::time::Timestamp;
-use pd_client::stream::{StreamFollower, StreamUpdate};
+use pd_client::stream::{Change, StreamFollower, StreamUpdate};
 use pd_client::{Client, Error};
-use pd_wire::stream::Change;
 
 use super::view::text;
 use crate::output::{Cell, TimeFormat, escape};
@@ -154,10 +153,10 @@ impl Updates {
                 (!hello.resumed).then_some(Update::Reset)
             }
             Change::Synced => Some(Update::Synced),
-            Change::Incident(mut body) => Some(body["incident"].take())
+            Change::Incident(incident) => Some(incident.into_json())
                 .filter(|incident| self.filter.incidents && is_wanted(&incident["id"]))
                 .map(Update::Incident),
-            Change::LogEntry(mut body) => Some(body["log_entry"].take())
+            Change::LogEntry(entry) => Some(entry.into_json())
                 .filter(|entry| self.filter.entries && is_wanted(&entry["incident"]["id"]))
                 .map(Update::Entry),
             Change::IncidentGone(_)

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use pd_base::backoff::Backoff;
 use pd_base::time::Timestamp;
-use pd_wire::stream::{Change, Event};
 
-use super::Stream;
+use super::{Change, Event, Stream};
 use crate::error::Error;
 use crate::http::Client;
 

@@ -37,7 +37,7 @@ impl IncidentAction {
             Self::Acknowledge => format!("acknowledge {of}"),
             Self::Resolve => format!("resolve {of}"),
             Self::Escalate => match targets {
-                [one] => format!("escalate {of} to level {}", one.level + 1),
+                [one] => format!("escalate {of} to level {}", one.level.saturating_add(1)),
                 _ => format!("escalate {of} to the next level"),
             },
             Self::AssignUsers(users) => {
@@ -75,7 +75,7 @@ impl IncidentAction {
 pub struct Target {
     pub number: u64,
     pub id: String,
-    pub level: u64,
+    pub level: u8,
 }
 
 /// `#12`, `#12, #13`, `5 incidents`

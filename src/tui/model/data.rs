@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use pd_base::time::Timestamp;
+use pd_wire::rest::log_entry::LogEntry;
+use pd_wire::rest::oncall::Oncall;
+use pd_wire::rest::service;
 use pd_wire::status::Status;
 use pd_wire::stream::Hello;
-use serde_json::Value;
 
 use super::incident::Incident;
-use super::read::{Reference, items, name, non_empty, text, time};
+use super::read::{Reference, non_empty, time};
 use super::service_counts::ServiceCounts;
 use crate::text::{clean, clean_lines};
 
@@ -71,17 +73,16 @@ pub struct OnCallEntry {
 }
 
 impl OnCallEntry {
-    /// Reads `{"oncalls": […]}`.
-    pub fn read_all(value: &Value) -> Vec<Self> {
-        let one = |it: &Value| Self {
-            policy: Reference::of(&it["escalation_policy"]),
-            level: it["escalation_level"].as_u64().unwrap_or(1),
-            schedule: Reference::optional(&it["schedule"]),
-            user: Reference::of(&it["user"]),
-            start: time(&it["start"]),
-            end: time(&it["end"]),
+    pub fn read_all(oncalls: &[Oncall]) -> Vec<Self> {
+        let one = |oncall: &Oncall| Self {
+            policy: Reference::of(&oncall.escalation_policy),
+            level: oncall.escalation_level.max(1).into(),
+            schedule: oncall.schedule.as_deref().map(Reference::of),
+            user: Reference::of(&oncall.user),
+            start: time(oncall.start.as_deref()),
+            end: time(oncall.end.as_deref()),
         };
-        let mut all: Vec<_> = items(&value["oncalls"]).take(LISTED_MAX).map(one).collect();
+        let mut all: Vec<_> = oncalls.iter().take(LISTED_MAX).map(one).collect();
         all.sort_by(|a, b| {
             (&a.policy.name, a.level, &a.user.name).cmp(&(&b.policy.name, b.level, &b.user.name))
         });
@@ -101,17 +102,19 @@ pub struct Service {
 }
 
 impl Service {
-    /// Reads `{"services": […]}`.
-    pub fn read_all(value: &Value) -> Vec<Self> {
-        let one = |it: &Value| Self {
-            id: text(&it["id"]),
-            name: name(it),
-            status: text(&it["status"]),
-            policy: Reference::of(&it["escalation_policy"]),
-            teams: items(&it["teams"]).take(20).map(Reference::of).collect(),
-            last_incident_at: time(&it["last_incident_timestamp"]),
+    pub fn read_all(services: &[service::Service]) -> Vec<Self> {
+        let one = |service: &service::Service| {
+            let Reference { id, name } = Reference::named(&service.head, &service.name);
+            Self {
+                id,
+                name,
+                status: clean(&service.status),
+                policy: Reference::of(&service.escalation_policy),
+                teams: service.teams.iter().take(20).map(Reference::of).collect(),
+                last_incident_at: time(service.last_incident_timestamp.as_deref()),
+            }
         };
-        let mut all: Vec<_> = items(&value["services"]).take(LISTED_MAX).map(one).collect();
+        let mut all: Vec<_> = services.iter().take(LISTED_MAX).map(one).collect();
         all.sort_by(|a, b| a.name.cmp(&b.name));
         all
     }
@@ -150,29 +153,30 @@ pub struct Notification {
 }
 
 impl LogLine {
-    /// Reads `{"log_entry": …}` or its content; `None` without an id and a time.
-    pub fn read(value: &Value) -> Option<Self> {
-        let it = value.get("log_entry").unwrap_or(value);
-        let sent = &it["channel"]["notification"];
-        let incident = Reference::of(&it["incident"]);
-        let number = it["incident"]["incident_number"].as_u64().or_else(|| number_in_summary(&incident.name));
+    /// `None` without an id and a time.
+    pub fn read(entry: &LogEntry) -> Option<Self> {
+        let incident = Reference::of(&entry.incident);
+        let number = entry.incident.object().map(|incident| incident.incident_number);
         Some(Self {
-            id: non_empty(&it["id"])?,
-            at: time(&it["created_at"])?,
-            kind: text(&it["type"]).trim_end_matches("_log_entry").to_owned(),
-            summary: text(&it["summary"]),
-            agent: Reference::of(&it["agent"]),
-            note: it["note"].as_str().filter(|note| !note.is_empty()).map(clean_lines),
-            number,
+            id: non_empty(Some(&entry.head.id))?,
+            at: Timestamp::parse(&entry.created_at)?,
+            kind: clean(entry.head.kind.trim_end_matches("_log_entry")),
+            summary: clean(entry.head.name()),
+            agent: Reference::of(&entry.agent),
+            note: entry.note.as_deref().filter(|note| !note.is_empty()).map(clean_lines),
+            number: number.filter(|number| *number > 0).or_else(|| number_in_summary(&incident.name)),
             incident,
-            service: Reference::of(&it["service"]),
-            notification: sent.is_object().then(|| Notification {
-                kind: text(&sent["type"]),
-                status: text(&sent["status"]),
-                detail: non_empty(&sent["detail"]),
-                user: Reference::of(&it["user"]),
+            service: Reference::of(&entry.service),
+            notification: entry.channel.notification.as_ref().map(|sent| Notification {
+                kind: clean(&sent.kind),
+                status: clean(&sent.status),
+                detail: non_empty(sent.detail.as_deref()),
+                user: entry.user.as_ref().map(Reference::of).unwrap_or_default(),
             }),
-            repeats: it["repeats"]["count"].as_u64().map(|count| (count, time(&it["repeats"]["last_at"]))),
+            repeats: entry
+                .repeats
+                .as_ref()
+                .map(|repeats| (repeats.count, Timestamp::parse(&repeats.last_at))),
         })
     }
 
@@ -208,7 +212,7 @@ fn number_in_summary(summary: &str) -> Option<u64> {
 impl Data {
     /// The id of the current user.
     pub fn me(&self) -> Option<&str> {
-        self.hello.as_ref()?.user.as_ref()?["id"].as_str()
+        self.hello.as_ref()?.user_id()
     }
 
     /// Adds an incident to the counts, or removes it if `by` is negative.

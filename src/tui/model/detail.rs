@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, VecDeque};
 
 use pd_base::details::Details;
 use pd_base::time::Timestamp;
-use serde_json::{Value, json};
+use pd_wire::rest::alert::{self as wire, AlertBody, AlertStatus};
+use serde_json::json;
 
 use super::data::LogLine;
-use super::read::{items, text, time};
+use super::read::time;
 use crate::text::{clean, count};
 
 /// Maximum number of timelines kept; the latest ones stay.
@@ -119,13 +120,12 @@ pub struct Alert {
 const DETAILS_BYTES_MAX: usize = 100_000;
 
 /// An event's links and details, in the same layout as in mails and web pages.
-fn event_details(body: &Value) -> Vec<String> {
-    let of =
-        |kind: &str| items(&body["contexts"]).filter(|it| it["type"] == kind).cloned().collect::<Value>();
-    let sender = &body["cef_details"];
+fn event_details(body: &AlertBody) -> Vec<String> {
+    let of = |kind: &str| body.contexts.iter().filter(|context| context.kind == kind).collect::<Vec<_>>();
+    let sender = &body.cef_details;
     let event = json!({
-        "client": sender["client"], "client_url": sender["client_url"], "links": of("link"), "images": of("image"),
-        "payload": {"custom_details": body["details"]},
+        "client": sender.client, "client_url": sender.client_url, "links": of("link"), "images": of("image"),
+        "payload": {"custom_details": body.details},
     });
     let details = Details::from_event(&event).truncated(DETAILS_BYTES_MAX);
     let left_out =
@@ -134,23 +134,18 @@ fn event_details(body: &Value) -> Vec<String> {
 }
 
 impl Alert {
-    pub fn read(it: &Value) -> Self {
-        let body = &it["body"];
+    pub fn read(alert: &wire::Alert) -> Self {
         Self {
-            summary: text(&it["summary"]),
-            key: text(&it["alert_key"]),
-            severity: text(&it["severity"]),
-            open: it["status"] != "resolved",
-            events: it["events"].as_u64().unwrap_or(1),
-            created_at: time(&it["created_at"]),
-            last_event_at: time(&it["last_event_at"]),
-            source: text(&body["cef_details"]["source_origin"]),
-            details: event_details(body),
+            summary: clean(alert.head.name()),
+            key: clean(&alert.alert_key),
+            severity: clean(alert.severity.as_str()),
+            open: alert.status != AlertStatus::Resolved,
+            events: alert.events,
+            created_at: Timestamp::parse(&alert.created_at),
+            last_event_at: time(alert.last_event_at.as_deref()),
+            source: clean(alert.body.cef_details.source_origin.as_deref().unwrap_or_default()),
+            details: event_details(&alert.body),
         }
-    }
-
-    pub fn read_all(answer: &Value) -> Vec<Self> {
-        items(answer).map(Self::read).collect()
     }
 }
 

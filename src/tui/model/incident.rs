@@ -2,12 +2,12 @@
 //! file.
 
 use pd_base::time::Timestamp;
-use serde_json::Value;
+use pd_wire::rest::incident::{self as wire, IncidentStatus, Urgency};
 use strum::{EnumString, IntoStaticStr, VariantArray};
 
 use super::Settings;
-use super::read::{Reference, items, names, non_empty, text, time};
-use crate::text::age;
+use super::read::{Reference, names, non_empty, time};
+use crate::text::{age, clean};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
@@ -51,7 +51,7 @@ pub struct Incident {
     pub high: bool,
     pub service: Reference,
     pub policy: Reference,
-    pub level: u64,
+    pub level: u8,
     pub assignees: Vec<Reference>,
     pub acknowledged_by: Vec<Reference>,
     pub alerts: u64,
@@ -74,44 +74,47 @@ pub struct Incident {
 const NAMES: usize = 20;
 
 impl Incident {
-    /// Reads `{"incident": …}` or its content; `None` without a number and an id.
-    pub fn read(value: &Value) -> Option<Self> {
-        let it = value.get("incident").unwrap_or(value);
-        let number = it["incident_number"].as_u64()?;
-        let id = non_empty(&it["id"])?;
-        let (hold, snoozed_until) = (non_empty(&it["hold"]["type"]), time(&it["snoozed_until"]));
-        let status = match it["status"].as_str()? {
-            "resolved" => Status::Resolved,
+    /// `None` without a number, an id and a status.
+    pub fn read(sent: &wire::Incident) -> Option<Self> {
+        if sent.incident_number == 0 || sent.head.id.is_empty() || sent.status.as_str().is_empty() {
+            return None;
+        }
+        let hold = non_empty(sent.hold.as_ref().map(|hold| hold.kind.as_str()));
+        let snoozed_until = time(sent.snoozed_until.as_deref());
+        let status = match sent.status.known() {
+            Some(IncidentStatus::Resolved) => Status::Resolved,
             _ if hold.is_some() => Status::Held,
-            "acknowledged" if snoozed_until.is_some() => Status::Snoozed,
-            "acknowledged" => Status::Acknowledged,
-            _ => Status::Triggered,
+            Some(IncidentStatus::Acknowledged) if snoozed_until.is_some() => Status::Snoozed,
+            Some(IncidentStatus::Acknowledged) => Status::Acknowledged,
+            Some(IncidentStatus::Triggered) | None => Status::Triggered,
         };
-        let created_at = time(&it["created_at"]).unwrap_or(Timestamp::from_millis(0));
-        let who =
-            |list: &Value, who: &str| items(list).take(NAMES).map(|one| Reference::of(&one[who])).collect();
-        let pending = items(&it["pending_actions"]).take(NAMES);
+        let created_at = Timestamp::parse(&sent.created_at).unwrap_or(Timestamp::EPOCH);
+        let assignments = sent.assignments.iter().take(NAMES);
+        let acknowledgements = sent.acknowledgements.iter().take(NAMES);
+        let pending =
+            |action: &wire::PendingAction| Some((clean(&action.kind), Timestamp::parse(&action.at)?));
+        let merged_into = sent.resolve_reason.as_ref().and_then(|reason| reason.incident.as_ref());
         let mut incident = Self {
-            number,
-            id,
-            title: text(&it["title"]),
+            number: sent.incident_number,
+            id: clean(&sent.head.id),
+            title: clean(&sent.title),
             status,
-            high: it["urgency"] != "low",
-            service: Reference::of(&it["service"]),
-            policy: Reference::of(&it["escalation_policy"]),
-            level: it["current_escalation_level"].as_u64().unwrap_or(0),
-            assignees: who(&it["assignments"], "assignee"),
-            acknowledged_by: who(&it["acknowledgements"], "acknowledger"),
-            alerts: it["alert_counts"]["all"].as_u64().unwrap_or(0),
-            priority: non_empty(&it["priority"]["summary"]),
+            high: sent.urgency != Urgency::Low,
+            service: Reference::of(&sent.service),
+            policy: Reference::of(&sent.escalation_policy),
+            level: sent.current_escalation_level,
+            assignees: assignments.map(|assignment| Reference::of(&assignment.assignee)).collect(),
+            acknowledged_by: acknowledgements.map(|ack| Reference::of(&ack.acknowledger)).collect(),
+            alerts: sent.alert_counts.all,
+            priority: non_empty(sent.priority.as_ref().map(|priority| priority.head.name())),
             created_at,
-            changed_at: time(&it["last_status_change_at"]).unwrap_or(created_at),
+            changed_at: Timestamp::parse(&sent.last_status_change_at).unwrap_or(created_at),
             snoozed_until,
             hold,
-            pending: pending.filter_map(|one| Some((text(&one["type"]), time(&one["at"])?))).collect(),
-            html_url: non_empty(&it["html_url"]).unwrap_or_default(),
-            key: non_empty(&it["incident_key"]),
-            merged_into: non_empty(&it["resolve_reason"]["incident"]["summary"]),
+            pending: sent.pending_actions.iter().take(NAMES).filter_map(pending).collect(),
+            html_url: non_empty(sent.head.html_url.as_deref()).unwrap_or_default(),
+            key: non_empty(sent.incident_key.as_deref()),
+            merged_into: non_empty(merged_into.map(|target| target.name())),
             search_text: String::new(),
         };
         incident.search_text = incident.build_search_text();

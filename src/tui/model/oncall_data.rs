@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use serde_json::Value;
+use pd_wire::rest::escalation_policy::{EscalationPolicy, EscalationRule, TargetLink};
+use pd_wire::rest::schedule::{self as wire, Entry, Subschedule};
 use strum::VariantArray;
 
-use super::read::{Reference, items, name, text, time};
+use super::read::{Reference, time};
+use crate::text::clean;
 
 /// Maximum number of schedules whose shifts are loaded.
 pub const SCHEDULES_MAX: usize = 40;
@@ -50,19 +52,24 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// Reads `{"schedule": …}` or its content.
-    pub fn read(value: &Value) -> Self {
-        let it = value.get("schedule").unwrap_or(value);
-        let layer = |it: &Value| Layer { name: text(&it["name"]), shifts: shifts(it) };
+    pub fn read(schedule: &wire::Schedule) -> Self {
+        let Reference { id, name } = Reference::named(&schedule.head, &schedule.name);
+        let layers = schedule.schedule_layers.as_deref().unwrap_or_default();
+        let layer = |layer: &wire::Layer| Layer {
+            name: clean(&layer.name),
+            shifts: shifts(&layer.rendered_schedule_entries),
+        };
+        let part = |part: &Subschedule| shifts(&part.rendered_schedule_entries);
+        let policies = schedule.escalation_policies.iter().take(ROWS_MAX);
         Self {
-            id: text(&it["id"]),
-            name: name(it),
-            zone: text(&it["time_zone"]),
-            since: items(&it["schedule_layers"]).filter_map(|layer| time(&layer["start"])).min(),
-            overrides: shifts(&it["overrides_subschedule"]),
-            layers: items(&it["schedule_layers"]).take(ROWS_MAX).map(layer).collect(),
-            final_shifts: shifts(&it["final_schedule"]),
-            policies: items(&it["escalation_policies"]).take(ROWS_MAX).map(Reference::of).collect(),
+            id,
+            name,
+            zone: clean(&schedule.time_zone),
+            since: layers.iter().filter_map(|layer| Timestamp::parse(&layer.start)).min(),
+            overrides: schedule.overrides_subschedule.as_ref().map(part).unwrap_or_default(),
+            layers: layers.iter().take(ROWS_MAX).map(layer).collect(),
+            final_shifts: schedule.final_schedule.as_ref().map(part).unwrap_or_default(),
+            policies: policies.map(|policy| Reference::of(policy)).collect(),
         }
     }
 
@@ -83,16 +90,15 @@ impl Schedule {
 }
 
 /// The rendered entries of a part of a schedule, in order.
-fn shifts(part: &Value) -> Vec<Shift> {
-    let shift = |it: &Value| {
+fn shifts(entries: &[Entry]) -> Vec<Shift> {
+    let shift = |entry: &Entry| {
         Some(Shift {
-            start: time(&it["start"])?,
-            end: time(&it["end"]).unwrap_or(Timestamp::MAX),
-            user: Reference::of(&it["user"]),
+            start: Timestamp::parse(&entry.start)?,
+            end: time(entry.end.as_deref()).unwrap_or(Timestamp::MAX),
+            user: Reference::of(&entry.user),
         })
     };
-    let all = items(&part["rendered_schedule_entries"]).take(SHIFTS_MAX);
-    let mut shifts: Vec<_> = all.filter_map(shift).collect();
+    let mut shifts: Vec<_> = entries.iter().take(SHIFTS_MAX).filter_map(shift).collect();
     shifts.sort_by_key(|shift| shift.start);
     shifts
 }
@@ -131,18 +137,14 @@ pub struct Policy {
 }
 
 impl Policy {
-    /// Reads an item of `GET /escalation_policies`.
-    pub fn read(it: &Value) -> Self {
-        let target = |it: &Value| Target {
-            who: Reference::of(it),
-            is_schedule: it["type"].as_str().is_some_and(|kind| kind.starts_with("schedule")),
+    pub fn read(policy: &EscalationPolicy) -> Self {
+        let target = |target: &TargetLink| Target {
+            who: Reference::of(target),
+            is_schedule: target.kind.starts_with("schedule"),
         };
-        let level = |it: &Value| items(&it["targets"]).take(ROWS_MAX).map(target).collect();
-        Self {
-            id: text(&it["id"]),
-            name: name(it),
-            levels: items(&it["escalation_rules"]).take(ROWS_MAX).map(level).collect(),
-        }
+        let level = |level: &EscalationRule| level.targets.iter().take(ROWS_MAX).map(target).collect();
+        let Reference { id, name } = Reference::named(&policy.head, &policy.name);
+        Self { id, name, levels: policy.escalation_rules.iter().take(ROWS_MAX).map(level).collect() }
     }
 }
 

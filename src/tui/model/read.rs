@@ -1,35 +1,20 @@
-//! Lenient reading of API responses: missing values are empty, and control characters are replaced.
+//! References and times of responses, as the model holds them.
 
 use pd_base::time::Timestamp;
-use serde_json::Value;
+use pd_wire::rest::reference as wire;
 
 use crate::text::clean;
 
-/// A text; empty if it is missing.
-pub fn text(value: &Value) -> String {
-    value.as_str().map(clean).unwrap_or_default()
+/// Without control characters; `None` if it is missing or empty.
+pub(crate) fn non_empty(text: Option<&str>) -> Option<String> {
+    text.filter(|text| !text.is_empty()).map(clean)
 }
 
-/// The name of an object, or else its summary.
-pub fn name(object: &Value) -> String {
-    non_empty(&object["name"]).unwrap_or_else(|| text(&object["summary"]))
+pub(crate) fn time(iso: Option<&str>) -> Option<Timestamp> {
+    Timestamp::parse(iso?)
 }
 
-/// A text; `None` if it is missing or empty.
-pub fn non_empty(value: &Value) -> Option<String> {
-    value.as_str().filter(|text| !text.is_empty()).map(clean)
-}
-
-pub fn time(value: &Value) -> Option<Timestamp> {
-    Timestamp::parse(value.as_str()?)
-}
-
-/// The items of a list; empty if it is not one.
-pub fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-/// A reference by id and name.
+/// A reference by id and name, without control characters.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct Reference {
     pub id: String,
@@ -37,13 +22,13 @@ pub struct Reference {
 }
 
 impl Reference {
-    pub fn of(value: &Value) -> Self {
-        Self { id: text(&value["id"]), name: text(&value["summary"]) }
+    pub fn of(reference: &wire::Reference) -> Self {
+        Self { id: clean(&reference.id), name: clean(reference.name()) }
     }
 
-    /// `None` if the reference is null.
-    pub fn optional(value: &Value) -> Option<Self> {
-        value["id"].is_string().then(|| Self::of(value))
+    /// An object by its name, or else by its summary.
+    pub fn named(head: &wire::Reference, name: &str) -> Self {
+        Self { id: clean(&head.id), name: clean(if name.is_empty() { head.name() } else { name }) }
     }
 }
 

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use pd_base::backoff::Backoff;
 use pd_base::ids::SharedIds;
-use pd_client::{Client, Error, Request, pages};
-use serde_json::Value;
+use pd_client::{Client, Error, Request};
+use pd_wire::rest::escalation_policy::EscalationPolicy;
+use pd_wire::rest::schedule as wire;
 
 use crate::message::Message;
 use crate::model::oncall_data::{
     OnCallResponse, POLICIES_MAX, Policy, SCHEDULES_MAX, Schedule, ScheduleResult, TimeRange,
 };
-use crate::model::read::{Reference, text};
+use crate::model::read::Reference;
 use crate::text::clean;
 
 /// Pauses before another attempt.
@@ -32,27 +33,27 @@ pub(crate) async fn load_oncall_data(
 }
 
 async fn load(client: &Client, window: TimeRange) -> Result<OnCallResponse, Error> {
-    let policies = Request::get("/escalation_policies");
-    let policies = pages::list(client, &policies, "escalation_policies", POLICIES_MAX).await?;
-    let listed = pages::list(client, &Request::get("/schedules"), "schedules", SCHEDULES_MAX).await?;
+    let policies =
+        client.list::<EscalationPolicy>(&Request::get("/escalation_policies"), POLICIES_MAX).await?;
+    let listed = client.list::<wire::Schedule>(&Request::get("/schedules"), SCHEDULES_MAX).await?;
     let mut schedules = Vec::new();
-    for it in &listed.items {
-        let request = Request::get(format!("/schedules/{}", text(&it["id"])))
+    for schedule in &listed.items {
+        let schedule = Reference::named(&schedule.head, &schedule.name);
+        let request = Request::get(format!("/schedules/{}", schedule.id))
             .with("since", window.from.to_iso())
             .with("until", window.until.to_iso())
             .with("time_zone", "UTC");
-        match client.send(&request).await.and_then(|answer| answer.json::<Value>()) {
+        match client.one::<wire::Schedule>(&request).await {
             Ok(answer) => schedules.push(ScheduleResult::Loaded(Schedule::read(&answer))),
             // It was deleted meanwhile.
             Err(Error::NotFound { .. }) => {}
             // The other requests would fail, too.
             Err(error) if error.is_unavailable() => return Err(error),
             Err(error) => {
-                let schedule = Reference { id: text(&it["id"]), name: text(&it["name"]) };
                 schedules.push(ScheduleResult::Failed { schedule, reason: clean(&error.to_string()) });
             }
         }
     }
-    let policies = policies.items.iter().map(Policy::read).collect();
+    let policies = policies.items.iter().map(|policy| Policy::read(policy)).collect();
     Ok(OnCallResponse { schedules, policies, more: listed.more })
 }

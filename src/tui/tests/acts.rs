@@ -46,7 +46,7 @@ fn many_go_in_several_requests_one_after_the_other() {
     let mut world = World::bare(80, 24);
     world.greet(false);
     for number in 1..=600 {
-        world.change(Change::Incident(incident(number, "triggered", "high", "x", "web", "ann", 1)));
+        world.change(event("incident", &incident(number, "triggered", "high", "x", "web", "ann", 1)));
     }
     world.change(Change::Synced);
     world.press("<ctrl-a>aa");

@@ -74,10 +74,10 @@ fn take(world: &mut World, step: Step) {
             if status == 3 {
                 value["incident"]["hold"] = json!({"type": "maintenance"});
             }
-            world.change(Change::Incident(value));
+            world.change(event("incident", &value));
         }
-        Step::Gone(number) => world.change(Change::IncidentGone(json!({"incident_number": number}))),
-        Step::Entry(number, n) => world.change(Change::LogEntry(entry(number, n, "notify", "x", n))),
+        Step::Gone(number) => world.change(event("incident_gone", &json!({"incident_number": number}))),
+        Step::Entry(number, n) => world.change(event("log_entry", &entry(number, n, "notify", "x", n))),
         Step::Hello(resumed) => world.greet(resumed),
         Step::Synced => world.change(Change::Synced),
         Step::Lost => {

@@ -9,13 +9,13 @@ fn what_needs_somebody_is_first_and_the_cursor_stays_on_its_incident() {
     assert_eq!(world.listed(), [5, 4, 1, 3, 2]);
     world.press("jj");
     assert_eq!(world.model.list.cursor, Some(1));
-    world.change(Change::Incident(incident(6, "triggered", "high", "new", "web", "ann", 0)));
+    world.change(event("incident", &incident(6, "triggered", "high", "new", "web", "ann", 0)));
     assert_eq!(world.listed(), [6, 5, 4, 1, 3, 2]);
     assert_eq!((world.model.list.cursor, world.model.list.at), (Some(1), 3));
     // One that goes leaves its place to the next.
-    world.change(Change::Incident(incident(1, "resolved", "high", "disk", "database", "ann", 90)));
+    world.change(event("incident", &incident(1, "resolved", "high", "disk", "database", "ann", 90)));
     assert_eq!((world.model.list.cursor, world.model.list.at), (Some(3), 3));
-    world.change(Change::IncidentGone(json!({"incident_number": 6})));
+    world.change(event("incident_gone", &json!({"incident_number": 6})));
     assert_eq!((world.listed(), world.model.list.at), (vec![5, 4, 3, 2], 2));
 }
 
@@ -24,7 +24,7 @@ fn keys_move() {
     let mut world = World::bare(80, 24);
     world.greet(false);
     for number in 1..=100 {
-        world.change(Change::Incident(incident(number, "triggered", "high", "x", "web", "ann", 1)));
+        world.change(event("incident", &incident(number, "triggered", "high", "x", "web", "ann", 1)));
     }
     world.change(Change::Synced);
     world.press("S");
@@ -112,9 +112,9 @@ fn an_incident_that_changes_comes_into_the_filter_or_leaves_it() {
     let mut world = World::new(80, 24);
     world.press("/-l status=trig<enter>");
     assert_eq!(world.listed(), [5, 4, 1, 3]);
-    world.change(Change::Incident(incident(2, "triggered", "high", "again", "database", "bob", 60)));
+    world.change(event("incident", &incident(2, "triggered", "high", "again", "database", "bob", 60)));
     assert_eq!(world.listed(), [5, 4, 2, 1, 3]);
-    world.change(Change::Incident(incident(4, "acknowledged", "high", "x", "shop", "carol", 12)));
+    world.change(event("incident", &incident(4, "acknowledged", "high", "x", "shop", "carol", 12)));
     assert_eq!(world.listed(), [5, 2, 1, 3]);
 }
 
@@ -144,9 +144,9 @@ fn space_and_ranges_select() {
 fn a_frozen_list_stays_as_it_is_and_counts_what_it_holds_back() {
     let mut world = World::new(80, 24);
     world.press("f");
-    world.change(Change::Incident(incident(6, "triggered", "high", "new", "web", "ann", 0)));
-    world.change(Change::Incident(incident(1, "resolved", "high", "disk", "database", "ann", 90)));
-    world.change(Change::IncidentGone(json!({"incident_number": 3})));
+    world.change(event("incident", &incident(6, "triggered", "high", "new", "web", "ann", 0)));
+    world.change(event("incident", &incident(1, "resolved", "high", "disk", "database", "ann", 90)));
+    world.change(event("incident_gone", &json!({"incident_number": 3})));
     assert_eq!(world.listed(), [5, 4, 1, 3, 2]);
     world.sees("frozen, 1 new");
     world.sees("✓R");
@@ -164,7 +164,7 @@ fn it_is_sorted_otherwise_and_what_is_resolved_can_be_shown() {
         assert_eq!(world.listed(), expected, "{:?}", world.model.list.sort);
     }
     world.press("S");
-    world.change(Change::Incident(incident(4, "resolved", "high", "x", "shop", "", 12)));
+    world.change(event("incident", &incident(4, "resolved", "high", "x", "shop", "", 12)));
     assert_eq!(world.listed(), [5, 1, 3, 2]);
     world.press("R");
     assert_eq!(world.listed(), [5, 1, 3, 2, 4]);
@@ -177,7 +177,7 @@ fn what_is_not_told_again_after_a_new_beginning_is_gone() {
     world.greet(false);
     assert_eq!(world.listed().len(), 5, "what is known is shown meanwhile");
     for value in some().into_iter().skip(1) {
-        world.change(Change::Incident(value));
+        world.change(event("incident", &value));
     }
     world.change(Change::Synced);
     assert_eq!(world.listed(), [5, 4, 3, 2]);
@@ -189,9 +189,9 @@ fn what_is_known_is_bounded() {
     let mut world = World::bare(80, 24);
     world.greet(false);
     for number in 1..=1200 {
-        world.change(Change::Incident(incident(number, "resolved", "high", "x", "web", "", 1)));
-        world.change(Change::LogEntry(entry(number, 1, "trigger", "x", 1)));
-        world.change(Change::LogEntry(entry(number, 2, "resolve", "x", 1)));
+        world.change(event("incident", &incident(number, "resolved", "high", "x", "web", "", 1)));
+        world.change(event("log_entry", &entry(number, 1, "trigger", "x", 1)));
+        world.change(event("log_entry", &entry(number, 2, "resolve", "x", 1)));
     }
     assert_eq!(world.model.data.incidents.len(), crate::model::data::RESOLVED_MAX);
     assert_eq!(world.model.data.resolved.len(), crate::model::data::RESOLVED_MAX);
@@ -241,11 +241,11 @@ fn the_palette_turns_to_another_context() {
 fn a_line_that_comes_while_its_timeline_is_loaded_is_shown() {
     let mut world = World::bare(80, 24);
     world.greet(false);
-    world.change(Change::Incident(incident(1, "triggered", "high", "disk", "web", "ann", 90)));
+    world.change(event("incident", &incident(1, "triggered", "high", "disk", "web", "ann", 90)));
     world.change(Change::Synced);
     world.wait(1);
     assert_eq!(world.model.timelines.loading, Some(1));
-    world.change(Change::LogEntry(entry(1, 99, "annotate", "Note by ann: restarted it", 0)));
+    world.change(event("log_entry", &entry(1, 99, "annotate", "Note by ann: restarted it", 0)));
     world.happen(Message::Timeline { number: 1, result: Ok(lines(1)) });
     world.sees("restarted it");
 }

@@ -35,12 +35,12 @@ fn one_whole_at_three_sizes() {
             "status": "triggered", "events": 3, "last_event_at": NOW.to_iso(),
             "body": {"cef_details": {"source_origin": "shop-2"}, "details": {"rate": "12 %", "since": 5}},
         });
-        world.happen(Message::Alerts { number: 4, result: Ok(vec![Alert::read(&alert)]) });
+        world.happen(Message::Alerts { number: 4, result: Ok(vec![Alert::read(&wire(&alert))]) });
         insta::assert_snapshot!(format!("detail_{width}x{height}"), world.screen());
         world.press("G");
         let mut more = entry(4, 7, "annotate", "somebody looks at it", 1);
         more["log_entry"]["note"] = json!("lastly");
-        world.change(Change::LogEntry(more));
+        world.change(event("log_entry", &more));
         world.sees("lastly");
         world.press("<esc>");
         assert!(world.model.detail.is_none());
@@ -54,8 +54,8 @@ fn a_long_name_of_a_service_leaves_titles_their_room() {
         let mut world = World::bare(width, 24);
         world.greet(false);
         let service = "a service whose name somebody has made of everything that is known of it";
-        world.change(Change::Incident(incident(7, "triggered", "high", title, service, "ann", 3)));
-        world.change(Change::Incident(incident(8, "triggered", "high", "x", "web", "ann", 3)));
+        world.change(event("incident", &incident(7, "triggered", "high", title, service, "ann", 3)));
+        world.change(event("incident", &incident(8, "triggered", "high", "x", "web", "ann", 3)));
         world.change(Change::Synced);
         let screen = world.screen();
         let row = screen.lines().find(|row| row.contains("a serv")).unwrap();
@@ -64,7 +64,7 @@ fn a_long_name_of_a_service_leaves_titles_their_room() {
     // Short names reserve no extra room.
     let mut world = World::bare(90, 24);
     world.greet(false);
-    world.change(Change::Incident(incident(7, "triggered", "high", title, "web", "ann", 3)));
+    world.change(event("incident", &incident(7, "triggered", "high", title, "web", "ann", 3)));
     world.change(Change::Synced);
     world.sees(&format!("{title}      web"));
 }
@@ -81,7 +81,7 @@ fn details_are_lines_and_all_of_them_can_be_read() {
             "details": {"output": output, "nodes": [{"name": "a", "up": false}, "b"]},
         },
     });
-    world.happen(Message::Alerts { number: 5, result: Ok(vec![Alert::read(&alert)]) });
+    world.happen(Message::Alerts { number: 5, result: Ok(vec![Alert::read(&wire(&alert))]) });
     let mut seen = String::new();
     for _ in 0..200 {
         seen += &world.screen();
@@ -97,7 +97,7 @@ fn details_are_lines_and_all_of_them_can_be_read() {
     }
     let mut note = entry(5, 7, "annotate", "Note by ann: first second", 1);
     note["log_entry"]["note"] = json!("first\nsecond");
-    let line = LogLine::read(&note).unwrap();
+    let line = LogLine::read(&wire(&note["log_entry"])).unwrap();
     assert_eq!(
         (line.text(), line.full_text()),
         ("Note by ann: first second".into(), "Note by ann:\nfirst\nsecond".into())
@@ -152,7 +152,7 @@ fn other_screens_show_what_is_known() {
     }
     let mut sent = entry(4, 9, "notify", "ann was told by e-mail", 5);
     sent["log_entry"]["channel"]["notification"] = json!({"type": "email", "status": "failed"});
-    world.change(Change::LogEntry(sent));
+    world.change(event("log_entry", &sent));
     world.press("4");
     world.sees("✗ FAILED");
 }
@@ -176,7 +176,7 @@ fn a_small_screen_shows_the_list_and_a_very_small_one_counts() {
 fn what_somebody_wrote_does_not_steer_the_terminal() {
     let mut world = World::new(80, 24);
     let title = "\u{1b}[2Jall \u{202e}gone\n\u{7} e\u{301}\u{200d} 漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢漢";
-    world.change(Change::Incident(incident(9, "triggered", "high", title, "s\u{9b}31m", "a\tnn", 0)));
+    world.change(event("incident", &incident(9, "triggered", "high", title, "s\u{9b}31m", "a\tnn", 0)));
     world.press("g");
     let text = world.screen();
     assert!(!text.contains(|c: char| c.is_control() && c != '\n' || c == '\u{202e}'), "{text:?}");
@@ -269,7 +269,7 @@ fn numbers_and_addresses_lead_to_the_page_if_the_terminal_can() {
     world.model.settings.links = true;
     let mut hostile = incident(6, "triggered", "high", "x", "web", "ann", 1);
     hostile["incident"]["html_url"] = json!("https://x/\u{1b}]52;c;eA==\u{7}");
-    world.change(Change::Incident(hostile));
+    world.change(event("incident", &hostile));
     let all = links(&world.buffer());
     for number in 1..=5 {
         for sign in ["#".to_owned(), number.to_string()] {

@@ -10,10 +10,13 @@ mod offline;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use jiff::tz::TimeZone;
 use pd_base::time::Timestamp;
-use pd_wire::stream::{Change, Hello};
+use pd_client::stream::Change;
+use pd_wire::stream::Hello;
+use pd_wire::tolerant;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::buffer::Buffer;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::message::{Command, Message};
@@ -47,11 +50,11 @@ impl World {
         let mut world = Self::bare(width, height);
         world.greet(false);
         for value in some() {
-            world.change(Change::Incident(value));
+            world.change(event("incident", &value));
         }
-        world.change(Change::Oncalls(oncalls()));
-        world.change(Change::Services(services()));
-        world.change(Change::Traffic(json!({"events": (0..60).collect::<Vec<u64>>()})));
+        world.change(event("oncalls", &oncalls()));
+        world.change(event("services", &services()));
+        world.change(event("traffic", &json!({"events": (0..60).collect::<Vec<u64>>()})));
         world.change(Change::Synced);
         world
     }
@@ -121,6 +124,15 @@ impl World {
     fn listed(&self) -> Vec<u64> {
         self.model.list.rows.clone()
     }
+}
+
+/// An event of the stream, as the server sends it.
+pub(super) fn event(name: &str, data: &Value) -> Change {
+    Change::parse(name, &data.to_string()).unwrap()
+}
+
+pub(super) fn wire<T: DeserializeOwned>(json: &Value) -> T {
+    tolerant::read(json).unwrap()
 }
 
 pub(super) fn draw(model: &Model) -> Buffer {
@@ -229,6 +241,6 @@ fn lines(number: u64) -> Vec<LogLine> {
         entry(number, 3, "notify", "ann was told by e-mail", 700),
     ]
     .iter()
-    .filter_map(LogLine::read)
+    .filter_map(|entry| LogLine::read(&wire(&entry["log_entry"])))
     .collect()
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use pd_wire::stream::{Change, Hello};
-use serde_json::Value;
+use pd_client::stream::Change;
+use pd_wire::stream::Hello;
 
 use crate::model::data::{INCIDENTS_MAX, LOG_MAX, LogLine, MINUTES, OnCallEntry, RESOLVED_MAX, Service};
 use crate::model::{ConnectionState, Incident, Model, Status};
@@ -14,31 +14,24 @@ pub(super) fn change(model: &mut Model, change: Change) {
     match change {
         Change::Hello(said) => hello(model, said),
         Change::Synced => synced(model),
-        Change::Incident(value) => {
-            if let Some(incident) = Incident::read(&value) {
+        Change::Incident(sent) => {
+            if let Some(incident) = Incident::read(&sent) {
                 put(model, incident);
             }
         }
-        Change::IncidentGone(value) => {
-            if let Some(number) = value["incident_number"].as_u64() {
-                remove(model, number);
-            }
-        }
-        Change::LogEntry(value) => {
-            if let Some(line) = LogLine::read(&value) {
+        Change::IncidentGone(gone) => remove(model, gone.incident_number),
+        Change::LogEntry(entry) => {
+            if let Some(line) = LogLine::read(&entry) {
                 log(model, line);
             }
         }
-        Change::Oncalls(value) => {
-            model.data.oncalls = OnCallEntry::read_all(&value);
+        Change::Oncalls(oncalls) => {
+            model.data.oncalls = OnCallEntry::read_all(&oncalls);
             model.oncall_data.mark_outdated();
         }
-        Change::Services(value) => model.data.services = Service::read_all(&value),
-        Change::Status(value) => status(model, &value),
-        Change::Traffic(value) => {
-            let events = value["events"].as_array().into_iter().flatten();
-            model.data.traffic = events.take(MINUTES).map(|it| it.as_u64().unwrap_or(0)).collect();
-        }
+        Change::Services(services) => model.data.services = Service::read_all(&services),
+        Change::Status(status) => model.data.status = Some(*status),
+        Change::Traffic(events) => model.data.traffic = events.into_iter().take(MINUTES).collect(),
         Change::Other(_) => {}
     }
 }
@@ -155,13 +148,5 @@ fn log(model: &mut Model, line: LogLine) {
                 log.pop_front();
             }
         }
-    }
-}
-
-fn status(model: &mut Model, value: &Value) {
-    let inside = value.get("status").unwrap_or(value);
-    // A status that cannot be parsed comes from a newer release; the old one is still useful.
-    if let Ok(status) = serde_json::from_value(inside.clone()) {
-        model.data.status = Some(status);
     }
 }

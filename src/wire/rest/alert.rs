@@ -6,10 +6,14 @@ use serde_json::Value;
 use super::envelope::named;
 use super::reference::{Linked, Reference, ReferenceInput, headed};
 use super::service::Service;
+use crate::tolerant::OrUnknown;
 
 /// The severity that the sender gave.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, strum::IntoStaticStr,
+)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 pub enum Severity {
     Critical,
     Error,
@@ -17,34 +21,33 @@ pub enum Severity {
     Info,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 pub enum AlertStatus {
     Triggered,
     Resolved,
 }
 
 /// All events of one dedup key between its trigger and its resolve.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Alert {
     #[serde(flatten)]
     pub head: Reference,
     pub created_at: String,
-    pub status: AlertStatus,
-    #[serde(default)]
+    pub status: OrUnknown<AlertStatus>,
     pub resolved_at: Option<String>,
     pub alert_key: String,
     pub service: Linked<Service>,
     pub first_trigger_log_entry: Reference,
     pub incident: Reference,
     pub suppressed: bool,
-    pub severity: Severity,
+    pub severity: OrUnknown<Severity>,
     pub integration: Reference,
     pub body: AlertBody,
     /// An addition of `pd`: number of triggers, and when the last of them came.
-    #[serde(default)]
     pub events: u64,
-    #[serde(default)]
     pub last_event_at: Option<String>,
 }
 
@@ -52,57 +55,47 @@ named! { Alert: "alert", "alerts"; }
 headed!(Alert);
 
 /// The content of the alert's first event.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct AlertBody {
     #[serde(rename = "type")]
     pub kind: String,
     /// Its links and images.
-    #[serde(default)]
     pub contexts: Vec<Context>,
     /// Its `custom_details`.
-    #[serde(default)]
     pub details: Option<Value>,
     pub cef_details: CefDetails,
 }
 
 /// A link or an image.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Context {
     /// `link` or `image`.
     #[serde(rename = "type")]
     pub kind: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub href: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub src: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub alt: Option<String>,
 }
 
 /// The event in PagerDuty's common event format.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct CefDetails {
-    pub severity: Severity,
+    pub severity: OrUnknown<Severity>,
     pub dedup_key: String,
     pub description: String,
-    #[serde(default)]
     pub source_origin: Option<String>,
-    #[serde(default)]
     pub source_component: Option<String>,
-    #[serde(default)]
     pub event_class: Option<String>,
-    #[serde(default)]
     pub service_group: Option<String>,
-    #[serde(default)]
     pub client: Option<String>,
-    #[serde(default)]
     pub client_url: Option<String>,
     /// The time that the sender gave.
-    #[serde(default)]
     pub creation_time: Option<String>,
-    #[serde(default)]
     pub details: Option<Value>,
 }
 

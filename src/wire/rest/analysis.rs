@@ -8,7 +8,7 @@ use super::event_rule::Route;
 use super::reference::Reference;
 
 /// `GET /check`: whether escalation policies always reach someone.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Check {
     /// Whether there are no problems.
     pub ok: bool,
@@ -31,7 +31,7 @@ pub struct Check {
 
 named! { Check: "check", "checks"; }
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Finding {
     /// `problem`: a user is not reached; `warning`: good to know.
     pub severity: String,
@@ -44,10 +44,8 @@ pub struct Finding {
     /// The same in words.
     pub summary: String,
     /// What it is about; null: the account.
-    #[serde(default)]
     pub subject: Option<Reference>,
     /// The level of a policy, from 1.
-    #[serde(default)]
     pub level: Option<usize>,
     /// Urgencies of the affected incidents.
     pub urgencies: Vec<String>,
@@ -61,7 +59,7 @@ pub struct Finding {
 }
 
 /// ISO 8601.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Period {
     pub start: String,
     pub end: String,
@@ -78,7 +76,7 @@ pub struct Simulate {
 }
 
 /// What would happen if nobody acted.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Simulation {
     /// When the event would come, ISO 8601.
     pub at: String,
@@ -97,7 +95,7 @@ pub struct Simulation {
 named! { Simulation: "simulation", "simulations"; }
 
 /// A step that would happen.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Planned {
     /// `entry`: of the timeline; `message`: to a person.
     #[serde(rename = "type")]
@@ -108,32 +106,29 @@ pub struct Planned {
     pub after_seconds: u64,
     pub summary: String,
     /// Only for a message.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<PlannedMessage>,
 }
 
 /// A message that would be sent, or tried.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct PlannedMessage {
     pub user: Reference,
     /// `email`, `webhook`, …
     pub channel: String,
     pub contact_method: Reference,
     /// From 1; null: the last resort, or a user who was chosen by hand.
-    #[serde(default)]
     pub level: Option<u8>,
     /// From 1.
-    #[serde(default)]
     pub round: Option<u8>,
     /// The delay of the user's notification rule; null: no rule applies.
-    #[serde(default)]
     pub rule_delay_seconds: Option<u64>,
     /// Whether it could be sent.
     pub sent: bool,
 }
 
 /// `GET /incidents/{id}/explanation`: why each person was paged or not.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Explanation {
     pub incident: Reference,
     /// The current state, and what comes next.
@@ -146,7 +141,7 @@ pub struct Explanation {
 
 named! { Explanation: "explanation", "explanations"; }
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Person {
     pub user: Reference,
     pub paged: bool,
@@ -156,10 +151,9 @@ pub struct Person {
     pub reasons: Vec<Reason>,
 }
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Reason {
     /// ISO 8601; null: now.
-    #[serde(default)]
     pub at: Option<String>,
     /// `paged`, `message`, `cancelled`, `acted`, `planned`, `passed_over`, `no_rule` or `unreachable`.
     #[serde(rename = "type")]

@@ -10,7 +10,6 @@ pub struct Records {
     pub records: Vec<Record>,
     pub limit: u32,
     /// The `cursor` for older records; null: there are none.
-    #[serde(default)]
     pub next_cursor: Option<String>,
 }
 
@@ -35,7 +34,7 @@ pub struct Method {
     #[serde(rename = "type")]
     pub kind: String,
     /// The token's label.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
 }
 
@@ -49,8 +48,8 @@ pub struct Details {
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Field {
     pub name: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub before_value: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
 }

@@ -6,26 +6,22 @@ use super::envelope::named;
 use super::reference::{Reference, headed};
 use super::user::Role;
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Abilities {
     pub abilities: Vec<String>,
 }
 
 /// A product that sends events.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Vendor {
     #[serde(flatten)]
     pub head: Reference,
     pub name: String,
-    #[serde(default)]
     pub description: Option<String>,
-    #[serde(default)]
     pub website_url: Option<String>,
-    #[serde(default)]
     pub logo_url: Option<String>,
-    #[serde(default)]
     pub thumbnail_url: Option<String>,
-    #[serde(default)]
     pub integration_guide_url: Option<String>,
 }
 
@@ -33,7 +29,8 @@ named! { Vendor: "vendor", "vendors"; }
 headed!(Vendor);
 
 /// At PagerDuty, what a user's seat costs. `pd` has a single one, valid for every role.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct License {
     #[serde(flatten)]
     pub head: Reference,
@@ -42,17 +39,16 @@ pub struct License {
     pub role_group: String,
     pub valid_roles: Vec<Role>,
     /// Number of users who have it; omitted for a single user's.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub current_value: Option<u64>,
     /// Null: unlimited.
-    #[serde(default)]
     pub allocations_available: Option<u64>,
 }
 
 named! { License: "license", "licenses"; }
 headed!(License);
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct LicenseAllocation {
     pub user: Reference,
     pub license: License,

@@ -10,7 +10,8 @@ use super::reference::{Reference, headed};
 
 /// A contact method. Its type is PagerDuty's (`email_contact_method`, …) or an addition of `pd`, such as
 /// `webhook_contact_method`, whose address is the URL.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ContactMethod {
     #[serde(flatten)]
     pub head: Reference,
@@ -19,9 +20,9 @@ pub struct ContactMethod {
     pub blacklisted: bool,
     /// Whether `pd` can send there: a provider is configured.
     pub enabled: bool,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub country_code: Option<u16>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub send_short_email: Option<bool>,
     #[serde(flatten)]
     pub health: ContactHealth,
@@ -31,18 +32,18 @@ pub struct ContactMethod {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ContactHealth {
     /// `true`: its owner has not confirmed the code yet that was sent there.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unverified: bool,
     /// What came of the latest message: `sent`, `failed` or `unconfirmed`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_result: Option<String>,
     /// Why it failed, or is unconfirmed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<String>,
     /// When a provider last accepted a message, ISO 8601.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_sent_at: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failed_at: Option<String>,
 }
 

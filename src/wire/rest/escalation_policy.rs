@@ -1,20 +1,25 @@
 //! Escalation policies: whom to page, and whom next.
 
+use std::ops::Deref;
+
 use pd_base::fields::present;
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 
 use super::envelope::named;
-use super::reference::{Linked, Reference, ReferenceInput, headed};
+use super::reference::{Linked, Reference, ReferenceInput, headed, is_reference};
 use super::schedule::Schedule;
 use super::service::Service;
 use super::user::User;
+use crate::tolerant;
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct EscalationPolicy {
     #[serde(flatten)]
     pub head: Reference,
     pub name: String,
-    #[serde(default)]
     pub description: Option<String>,
     /// How often all levels are repeated after the first round.
     pub num_loops: u8,
@@ -22,45 +27,64 @@ pub struct EscalationPolicy {
     pub on_call_handoff_notifications: String,
     pub escalation_rules: Vec<EscalationRule>,
     /// Services that use it.
-    #[serde(default)]
     pub services: Vec<Linked<Service>>,
-    #[serde(default)]
     pub teams: Vec<Reference>,
 }
 
 named! { Kind::Policy: EscalationPolicy, EscalationPolicyUpdate; }
 headed!(EscalationPolicy);
 
-impl AsRef<Reference> for Box<EscalationPolicy> {
-    fn as_ref(&self) -> &Reference {
-        &self.head
-    }
-}
-
 /// One level.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct EscalationRule {
     pub id: String,
     pub escalation_delay_in_minutes: u64,
     /// An addition of `pd`: the delay to the second.
-    #[serde(default)]
     pub escalation_delay_in_seconds: Option<u64>,
     pub targets: Vec<TargetLink>,
     /// An addition of `pd`: the team channels in which it posts.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub channels: Vec<Reference>,
     /// Only with `include[]=escalation_rule_assignment_strategies`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub escalation_rule_assignment_strategy: Option<AssignmentStrategy>,
 }
 
 /// A user or a schedule, itself with `include[]=targets`.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Serialize)]
 #[serde(untagged)]
 pub enum TargetLink {
     User(Box<User>),
     Schedule(Box<Schedule>),
     Reference(Reference),
+}
+
+impl Deref for TargetLink {
+    type Target = Reference;
+
+    fn deref(&self) -> &Reference {
+        match self {
+            Self::User(user) => &user.head,
+            Self::Schedule(schedule) => &schedule.head,
+            Self::Reference(reference) => reference,
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for TargetLink {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let json = Value::deserialize(deserializer)?;
+        let target = tolerant::read(&json).and_then(|head: Reference| {
+            if is_reference(&json) {
+                Ok(Self::Reference(head))
+            } else if head.kind.starts_with("schedule") {
+                tolerant::read(&json).map(Self::Schedule)
+            } else {
+                tolerant::read(&json).map(Self::User)
+            }
+        });
+        target.map_err(D::Error::custom)
+    }
 }
 
 /// Which of a level's targets are paged: `assign_to_everyone` or `round_robin`.

@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::envelope::named;
 use super::incident::{Hold, Urgency};
 use super::reference::{Reference, ReferenceInput};
+use crate::tolerant::OrUnknown;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -86,7 +87,7 @@ pub struct RouteTest {
 }
 
 /// Where an event would go, and why.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Route {
     /// `opens`, `joins`, `repeats`, `acknowledges`, `resolves`, `drops` or `nothing`.
     pub outcome: String,
@@ -97,7 +98,6 @@ pub struct Route {
     pub integration: Reference,
     pub dedup_key: String,
     /// The incident that it would open, join or change.
-    #[serde(default)]
     pub incident: Option<RouteIncident>,
     /// Who would be paged, by name.
     pub pages: Vec<String>,
@@ -110,23 +110,20 @@ pub struct Route {
 named! { Route: "route", "routes"; }
 
 /// The incident that an event would open or change.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct RouteIncident {
     /// Null: it would be a new one.
-    #[serde(default)]
     pub existing: Option<Reference>,
     pub title: String,
-    pub urgency: Urgency,
+    pub urgency: OrUnknown<Urgency>,
     /// By name.
-    #[serde(default)]
     pub priority: Option<String>,
     /// Why nobody would be paged for the time being.
-    #[serde(default)]
     pub hold: Option<Hold>,
 }
 
 /// The result of one rule.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct RouteStep {
     /// `global` or `service`.
     pub scope: String,

@@ -7,7 +7,8 @@ use super::reference::{Reference, ReferenceInput, headed};
 use super::schedule::AbsentLayer;
 
 /// A secret URL at which calendar programs read shifts.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Feed {
     #[serde(flatten)]
     pub head: Reference,
@@ -15,7 +16,7 @@ pub struct Feed {
     pub of: Reference,
     pub created_at: String,
     /// Only in the response that creates the feed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
 }
 
@@ -29,7 +30,8 @@ pub struct FeedCreate {
 }
 
 /// A calendar of absences.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Calendar {
     #[serde(flatten)]
     pub head: Reference,
@@ -39,7 +41,7 @@ pub struct Calendar {
     pub absences: Vec<Absence>,
     pub read_at: String,
     /// The result of importing a file; only in the response to that.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub import: Option<Import>,
 }
 
@@ -55,14 +57,14 @@ pub struct Import {
     /// Number of skipped events that are not listed.
     pub more_skipped: usize,
     /// When all users of a schedule layer are absent, up to a year ahead.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub absent_layers: Vec<AbsentLayer>,
     /// Calendars of the same name, for users whose days start at other times.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub others: Vec<Calendar>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Skipped {
     /// Its title.
     pub event: String,

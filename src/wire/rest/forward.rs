@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::envelope::named;
 use super::reference::Reference;
 
-#[derive(Clone, PartialEq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Forward {
     #[serde(flatten)]
     pub head: Reference,

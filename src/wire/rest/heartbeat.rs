@@ -7,7 +7,8 @@ use super::envelope::named;
 use super::reference::{Reference, ReferenceInput, headed};
 
 /// A program that is expected to ping regularly.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Heartbeat {
     #[serde(flatten)]
     pub head: Reference,
@@ -23,44 +24,37 @@ pub struct Heartbeat {
     /// Seconds.
     pub grace: u64,
     /// Seconds; null: a run may take any time.
-    #[serde(default)]
     pub max_runtime: Option<u64>,
     pub paused: bool,
     pub created_at: String,
     /// `new`, `up`, `running`, `missed`, `failed` or `paused`.
     pub status: String,
-    #[serde(default)]
     pub last_ping: Option<LastPing>,
     /// When the next ping is overdue; null: none is expected.
-    #[serde(default)]
     pub due_at: Option<String>,
     /// When the current run started.
-    #[serde(default)]
     pub started_at: Option<String>,
     /// Duration of the latest run in seconds.
-    #[serde(default)]
     pub took: Option<f64>,
     /// When pings are expected, instead of a period: `0 6-23 * * *`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub cron: Option<String>,
     /// Of `cron`. Default: UTC.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
 }
 
 named! { Kind::Heartbeat: Heartbeat, HeartbeatUpdate; }
 headed!(Heartbeat);
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct LastPing {
     pub at: String,
     /// `success`, `start`, `fail` or `exit`.
     #[serde(rename = "type")]
     pub kind: String,
-    #[serde(default)]
     pub exit_status: Option<u8>,
     /// Text that came with it, cut to 1 KiB.
-    #[serde(default)]
     pub detail: Option<String>,
 }
 

@@ -11,16 +11,23 @@ use super::reference::{Linked, Reference, ReferenceInput, headed};
 use super::responder::{Responder, ResponderRequest};
 use super::service::Service;
 use super::user::User;
+use crate::tolerant::OrUnknown;
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, strum::IntoStaticStr,
+)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 pub enum Urgency {
     High,
     Low,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize, strum::IntoStaticStr,
+)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 pub enum IncidentStatus {
     Triggered,
     Acknowledged,
@@ -28,64 +35,50 @@ pub enum IncidentStatus {
 }
 
 /// The summary is `[#number] title`.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Incident {
     #[serde(flatten)]
     pub head: Reference,
     pub incident_number: u64,
     pub title: String,
-    #[serde(default)]
     pub description: Option<String>,
     pub created_at: String,
     pub updated_at: String,
-    pub status: IncidentStatus,
-    #[serde(default)]
+    pub status: OrUnknown<IncidentStatus>,
     pub incident_key: Option<String>,
-    pub urgency: Urgency,
+    pub urgency: OrUnknown<Urgency>,
     pub service: Linked<Service>,
-    #[serde(default)]
     pub assignments: Vec<Assignment>,
     pub assigned_via: String,
-    #[serde(default)]
     pub acknowledgements: Vec<Acknowledgement>,
     pub last_status_change_at: String,
-    #[serde(default)]
     pub last_status_change_by: Option<Linked<User>>,
-    #[serde(default)]
     pub resolved_at: Option<String>,
     pub first_trigger_log_entry: Linked<LogEntry>,
     pub alert_counts: AlertCounts,
     pub escalation_policy: Linked<EscalationPolicy>,
-    #[serde(default)]
     pub teams: Vec<Reference>,
-    #[serde(default)]
     pub pending_actions: Vec<PendingAction>,
-    #[serde(default)]
     pub priority: Option<Priority>,
-    #[serde(default)]
     pub resolve_reason: Option<ResolveReason>,
     pub is_mergeable: bool,
-    #[serde(default)]
     pub conference_bridge: Option<ConferenceBridge>,
     pub incident_type: IncidentType,
-    #[serde(default)]
     pub incidents_responders: Vec<Responder>,
-    #[serde(default)]
     pub responder_requests: Vec<ResponderRequest>,
-    #[serde(default)]
     pub alert_grouping: Option<String>,
     /// An addition of `pd`: why nobody is paged for now; omitted if it is not held.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
     /// The description given when it was opened by hand; omitted if there is none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub body: Option<IncidentBody>,
     /// An addition of `pd`: the current level of the policy; 0: none was paged yet. It is not called `escalation_level`
     /// because clients send back what they received, and that would page the level again.
-    #[serde(default)]
     pub current_escalation_level: u8,
     /// An addition of `pd`: when its snooze ends; omitted if it is not snoozed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub snoozed_until: Option<String>,
 }
 
@@ -93,31 +86,29 @@ named! { Incident: "incident", "incidents"; }
 headed!(Incident);
 
 /// Why nobody is paged for now.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Hold {
     /// `suppressed`, `paused` or `maintenance`.
     #[serde(rename = "type")]
     pub kind: String,
     /// ISO 8601; null: until an event comes that no rule suppresses.
-    #[serde(default)]
     pub until: Option<String>,
-    #[serde(default)]
     pub maintenance_window: Option<Reference>,
 }
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Assignment {
     pub at: String,
     pub assignee: Linked<User>,
 }
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Acknowledgement {
     pub at: String,
     pub acknowledger: Linked<User>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct AlertCounts {
     pub all: u64,
     pub triggered: u64,
@@ -125,35 +116,32 @@ pub struct AlertCounts {
 }
 
 /// An automatic action that is due later.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct PendingAction {
     /// `unacknowledge`, `escalate`, `resolve`, or (additions of `pd`) `urgency_change` and `release`: a hold ends.
     #[serde(rename = "type")]
     pub kind: String,
     pub at: String,
     /// The new urgency; with `urgency_change` only.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub to: Option<Urgency>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<OrUnknown<Urgency>>,
 }
 
 /// Why an incident was resolved. PagerDuty gives it for merges only.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ResolveReason {
     #[serde(rename = "type")]
     pub kind: String,
-    #[serde(default)]
     pub incident: Option<Reference>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ConferenceBridge {
-    #[serde(default)]
     pub conference_number: Option<String>,
-    #[serde(default)]
     pub conference_url: Option<String>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct IncidentType {
     pub name: String,
 }

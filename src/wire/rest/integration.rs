@@ -5,9 +5,11 @@ use serde::{Deserialize, Serialize};
 
 use super::envelope::named;
 use super::reference::{Reference, ReferenceInput, headed};
+use crate::tolerant::or_default;
 
 /// Its key is the `routing_key` of events.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Integration {
     #[serde(flatten)]
     pub head: Reference,
@@ -15,13 +17,12 @@ pub struct Integration {
     pub service: Reference,
     pub created_at: String,
     /// Null unless it was given at creation.
-    #[serde(default)]
     pub vendor: Option<Reference>,
     pub integration_key: String,
-    #[serde(flatten)]
+    #[serde(flatten, deserialize_with = "or_default")]
     pub settings: Settings,
     /// An addition of `pd`: whether it has a secret, and takes only signed requests.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub signed: bool,
 }
 
@@ -50,13 +51,13 @@ pub struct IntegrationUpdate {
 named! { IntegrationUpdate: "integration", "integrations"; }
 
 /// What to enter in the sender.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Instructions {
     pub text: String,
 }
 
 /// Something that a sender sent, and what became of it.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Arrival {
     /// A number that grows by one.
     pub id: String,

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::envelope::named;
 use super::reference::Reference;
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Link {
     pub id: String,
     pub href: String,

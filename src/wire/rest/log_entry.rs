@@ -12,7 +12,8 @@ use super::service::Service;
 use super::user::User;
 
 /// An entry of the timeline. The type is `trigger_log_entry` and so on; the summary says what happened, and why.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct LogEntry {
     #[serde(flatten)]
     pub head: Reference,
@@ -20,37 +21,28 @@ pub struct LogEntry {
     /// Who did it.
     pub agent: Linked<User>,
     pub channel: LogChannel,
-    pub incident: Linked<Box<Incident>>,
+    pub incident: Linked<Incident>,
     pub service: Linked<Service>,
-    #[serde(default)]
     pub teams: Vec<Reference>,
-    #[serde(default)]
     pub contexts: Vec<Value>,
     /// Strings only.
-    #[serde(default)]
     pub event_details: BTreeMap<String, String>,
     /// The note (annotate), or the resolution.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
     /// The new assignees (assign, escalate).
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub assignees: Option<Vec<Reference>>,
     /// The recipient (notify).
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<Reference>,
     /// An addition of `pd`: the entry stands for several equal ones.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub repeats: Option<Repeats>,
 }
 
 named! { LogEntry: "log_entry", "log_entries"; }
 headed!(LogEntry);
-
-impl AsRef<Reference> for Box<LogEntry> {
-    fn as_ref(&self) -> &Reference {
-        &self.head
-    }
-}
 
 /// What caused the entry.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -58,18 +50,18 @@ pub struct LogChannel {
     /// `api`, `auto`, `timeout`, `note`, …
     #[serde(rename = "type")]
     pub kind: String,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub summary: Option<String>,
     /// The event's details (trigger).
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub details: Option<Value>,
     /// The message (notify).
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub notification: Option<Notification>,
 }
 
 /// The result of a message.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Notification {
     /// `email`, `webhook`, `console`, …
     #[serde(rename = "type")]
@@ -77,12 +69,11 @@ pub struct Notification {
     /// `success`, `failed`, `unknown` or `cancelled`.
     pub status: String,
     /// The provider's receipt, or why it failed.
-    #[serde(default)]
     pub detail: Option<String>,
 }
 
 /// A message of a page, in the list of all.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct ListedNotification {
     /// That of its log entry.
     pub id: String,
@@ -101,7 +92,7 @@ pub struct ListedNotification {
 named! { ListedNotification: "notification", "notifications"; }
 
 /// How often the same happened.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Repeats {
     pub count: u64,
     /// The last time; `created_at` is the first.

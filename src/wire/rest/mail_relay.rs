@@ -10,10 +10,8 @@ pub struct MailRelay {
     /// As in the configuration, with its port.
     pub url: String,
     /// Why it accepts no mail; null: no problem is known.
-    #[serde(default)]
     pub problem: Option<String>,
     /// What to change, if known.
-    #[serde(default)]
     pub todo: Option<String>,
 }
 

@@ -7,7 +7,8 @@ use super::envelope::named;
 use super::reference::{Reference, ReferenceInput, headed};
 
 /// A period in which events are recorded and nobody is paged.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct MaintenanceWindow {
     #[serde(flatten)]
     pub head: Reference,
@@ -16,17 +17,15 @@ pub struct MaintenanceWindow {
     pub start_time: String,
     pub end_time: String,
     pub services: Vec<Reference>,
-    #[serde(default)]
     pub teams: Vec<Reference>,
-    #[serde(default)]
     pub created_by: Option<Reference>,
     /// `future`, `ongoing` or `past`.
     pub status: String,
     /// The alerts that it covers; omitted: all.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub condition: Option<String>,
     /// Omitted if it does not recur.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub recurrence: Option<Recurrence>,
 }
 

@@ -10,12 +10,10 @@ pub struct MessagePreview {
     /// `sms`, as in files.
     pub channel: String,
     /// Null if the channel has no subjects or titles.
-    #[serde(default)]
     pub subject: Option<String>,
     /// What the reader sees or hears.
     pub text: String,
     /// The HTML of a mail, or the JSON that a provider gets; null for others.
-    #[serde(default)]
     pub body: Option<String>,
 }
 

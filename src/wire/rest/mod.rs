@@ -1,9 +1,9 @@
 //! Bodies of requests and responses of PagerDuty's REST API v2, as far as `pd` supports it.
 //!
-//! Clients use the same types, so each can be both read and written. Times are ISO 8601 strings in UTC. Unknown fields
-//! are ignored. In requests `None` is an omitted field, which stays unchanged; where null has another meaning, the
-//! field is an `Option<Option<_>>`. A type `…Update` is the request to change an object and, unless there is a
-//! `…Create`, to create one.
+//! Clients use the same types, and read responses with [`tolerant`](super::tolerant). Times are ISO 8601 strings in UTC.
+//! Unknown fields are ignored. In requests `None` is an omitted field, which stays unchanged; where null has another
+//! meaning, the field is an `Option<Option<_>>`. A type `…Update` is the request to change an object and, unless there
+//! is a `…Create`, to create one.
 
 pub mod alert;
 pub mod analysis;

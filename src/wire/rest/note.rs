@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::envelope::named;
 use super::reference::Reference;
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Note {
     pub id: String,
     /// Its author.
@@ -17,7 +17,7 @@ pub struct Note {
 
 named! { Note: "note", "notes"; }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct NoteChannel {
     pub summary: String,
 }

@@ -6,14 +6,16 @@ use super::contact_method::ContactMethod;
 use super::envelope::named;
 use super::incident::Urgency;
 use super::reference::{Linked, Reference, ReferenceInput, headed};
+use crate::tolerant::OrUnknown;
 
 /// The type of its contact method never ends in `_reference`.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct NotificationRule {
     #[serde(flatten)]
     pub head: Reference,
     pub start_delay_in_minutes: u64,
-    pub urgency: Urgency,
+    pub urgency: OrUnknown<Urgency>,
     pub contact_method: Linked<ContactMethod>,
 }
 
@@ -35,10 +37,10 @@ pub struct NotificationRuleUpdate {
 named! { NotificationRuleUpdate: "notification_rule", "notification_rules"; }
 
 /// Tells a user that a shift starts or ends.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct HandoffRule {
     pub id: String,
-    pub handoff_type: HandoffType,
+    pub handoff_type: OrUnknown<HandoffType>,
     pub notify_advance_in_minutes: u64,
     pub contact_method: Linked<ContactMethod>,
 }
@@ -50,8 +52,9 @@ pub struct HandoffRuleUpdate {
     pub contact_method: Option<ReferenceInput>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum HandoffType {
     Both,
     Oncall,
@@ -59,11 +62,11 @@ pub enum HandoffType {
 }
 
 /// An addition of `pd`: tells a user that somebody else has acknowledged or resolved their incident.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct StatusRule {
     pub id: String,
-    pub status: NewStatus,
-    pub urgency: Urgency,
+    pub status: OrUnknown<NewStatus>,
+    pub urgency: OrUnknown<Urgency>,
     pub contact_method: Linked<ContactMethod>,
 }
 
@@ -74,8 +77,9 @@ pub struct StatusRuleUpdate {
     pub contact_method: Option<ReferenceInput>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum NewStatus {
     Acknowledged,
     Resolved,

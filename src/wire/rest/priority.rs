@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 use super::envelope::named;
 use super::reference::{Reference, headed};
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Priority {
     #[serde(flatten)]
     pub head: Reference,
     pub name: String,
-    #[serde(default)]
     pub description: Option<String>,
     pub order: u64,
     /// Six hex digits without `#`.

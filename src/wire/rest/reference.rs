@@ -1,41 +1,109 @@
 //! References between objects, and objects that are embedded in place of references.
 
+use std::ops::Deref;
+
 use pd_base::kind::Kind;
-use serde::{Deserialize, Serialize};
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
+use crate::tolerant;
+
+/// The fields of a [`Reference`] in JSON.
+pub(crate) const HEAD: [&str; 5] = ["id", "type", "summary", "self", "html_url"];
 
 /// The fields that every object begins with. On their own they are a reference, whose type ends in `_reference`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Reference {
     pub id: String,
-    #[serde(rename = "type", default)]
+    #[serde(rename = "type")]
     pub kind: String,
     /// Its name.
-    #[serde(default)]
     pub summary: Option<String>,
-    #[serde(rename = "self", default)]
+    #[serde(rename = "self")]
     pub self_url: Option<String>,
-    #[serde(default)]
     pub html_url: Option<String>,
 }
 
+impl Reference {
+    /// The summary; empty if there is none.
+    pub fn name(&self) -> &str {
+        self.summary.as_deref().unwrap_or_default()
+    }
+}
+
+/// What an object of any kind is called.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct AnyObject {
+    #[serde(flatten)]
+    pub head: Reference,
+    pub name: Option<String>,
+    pub label: Option<String>,
+    pub description: Option<String>,
+    pub email: Option<String>,
+}
+
+impl AnyObject {
+    /// The name; API tokens have a label instead, and maintenance windows a description.
+    pub fn display_name(&self) -> Option<&str> {
+        self.name.as_deref().or(self.label.as_deref()).or(self.description.as_deref())
+    }
+}
+
 /// A reference, or with `include[]` the object itself.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Serialize)]
 #[serde(untagged)]
 pub enum Linked<T> {
     Object(Box<T>),
     Reference(Reference),
 }
 
-impl<T: AsRef<Reference>> Linked<T> {
-    pub fn reference(&self) -> &Reference {
+impl<T> Linked<T> {
+    pub fn object(&self) -> Option<&T> {
         match self {
-            Self::Object(object) => object.as_ref().as_ref(),
+            Self::Object(object) => Some(object),
+            Self::Reference(_) => None,
+        }
+    }
+}
+
+impl<T> Default for Linked<T> {
+    fn default() -> Self {
+        Self::Reference(Reference::default())
+    }
+}
+
+impl<T: AsRef<Reference>> Deref for Linked<T> {
+    type Target = Reference;
+
+    fn deref(&self) -> &Reference {
+        match self {
+            Self::Object(object) => T::as_ref(object),
             Self::Reference(reference) => reference,
         }
     }
 }
 
-/// Lets [`Linked::reference`] see the head of an object.
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Linked<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let json = Value::deserialize(deserializer)?;
+        let linked = if is_reference(&json) {
+            tolerant::read(&json).map(Self::Reference)
+        } else {
+            tolerant::read(&json).map(Self::Object)
+        };
+        linked.map_err(D::Error::custom)
+    }
+}
+
+/// Whether it has nothing but a head. Its type does not tell: that of a rule's contact method has no `_reference`.
+pub(super) fn is_reference(json: &Value) -> bool {
+    json.as_object().into_iter().flatten().all(|(field, _)| HEAD.contains(&field.as_str()))
+}
+
+/// Lets [`Linked`] see the head of an object.
 macro_rules! headed {
     ($($type:ty),+ $(,)?) => {$(
         impl AsRef<$crate::rest::reference::Reference> for $type {

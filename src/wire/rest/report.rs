@@ -15,7 +15,7 @@ pub struct WorkingTimes {
     pub holidays: Vec<String>,
 }
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Report {
     /// Flat objects, whose fields depend on the report.
     pub rows: Vec<Value>,

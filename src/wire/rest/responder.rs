@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::envelope::named;
 use super::reference::{Reference, ReferenceInput};
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Responder {
     /// `pending`, `joined`, `declined` or `cancelled`.
     pub state: String,
@@ -20,7 +20,7 @@ pub struct Responder {
 named! { Responder: "incidents_responder", "incidents_responders"; }
 
 /// All responders whom one user requested at one time.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ResponderRequest {
     pub incident: Reference,
     pub requester: Reference,
@@ -31,18 +31,17 @@ pub struct ResponderRequest {
 
 named! { ResponderRequest: "responder_request", "responder_requests"; }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct RequestTarget {
     pub responder_request_target: Target,
 }
 
 /// A requested user or policy, and the responders that this led to.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Target {
     pub id: String,
     #[serde(rename = "type")]
     pub kind: String,
-    #[serde(default)]
     pub summary: Option<String>,
     pub incidents_responders: Vec<Responder>,
 }

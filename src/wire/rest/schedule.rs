@@ -8,29 +8,26 @@ use super::escalation_policy::EscalationPolicy;
 use super::reference::{Linked, Reference, ReferenceInput, headed};
 
 /// Layers and rendered entries are only in responses about one schedule.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Schedule {
     #[serde(flatten)]
     pub head: Reference,
     pub name: String,
     pub time_zone: String,
-    #[serde(default)]
     pub description: Option<String>,
     /// From the highest to the lowest.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub schedule_layers: Option<Vec<Layer>>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub overrides_subschedule: Option<Subschedule>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub final_schedule: Option<Subschedule>,
     /// Only with `include_next_oncall_for_user`: the next shift of that user.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub next_oncall_for_user: Option<Entry>,
-    #[serde(default)]
     pub users: Vec<Reference>,
-    #[serde(default)]
     pub escalation_policies: Vec<Linked<EscalationPolicy>>,
-    #[serde(default)]
     pub teams: Vec<Reference>,
 }
 
@@ -38,28 +35,24 @@ named! { Kind::Schedule: Schedule, ScheduleUpdate; }
 headed!(Schedule);
 
 /// Users who take turns.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Layer {
     pub id: String,
     pub name: String,
     pub start: String,
-    #[serde(default)]
     pub end: Option<String>,
     pub users: Vec<Member>,
     pub rotation_virtual_start: String,
     pub rotation_turn_length_seconds: u64,
-    #[serde(default)]
     pub restrictions: Vec<Restriction>,
-    #[serde(default)]
     pub rendered_schedule_entries: Vec<Entry>,
-    #[serde(default)]
     pub rendered_coverage_percentage: Option<f64>,
     /// An addition of `pd`: turns count Monday to Friday only.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub working_days: bool,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Member {
     pub user: Reference,
 }
@@ -79,26 +72,24 @@ pub struct Restriction {
 }
 
 /// The result of all layers and overrides, or of the overrides alone.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Subschedule {
     pub name: String,
-    #[serde(default)]
     pub rendered_schedule_entries: Vec<Entry>,
-    #[serde(default)]
     pub rendered_coverage_percentage: Option<f64>,
     /// An addition of `pd`: when nobody is on call; only in the final schedule.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<Gap>,
     /// An addition of `pd`: when all users of a layer are absent; only in the final schedule.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub absent_layers: Vec<AbsentLayer>,
 }
 
 /// A period in which all users of a layer are absent.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct AbsentLayer {
     /// Omitted where it is clear.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub schedule: Option<Reference>,
     /// The layer's name.
     pub layer: String,
@@ -111,27 +102,26 @@ pub struct AbsentLayer {
 }
 
 /// A period in which nobody is on call.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Gap {
     pub start: String,
     pub end: String,
 }
 
 /// A shift of one user.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Entry {
     pub start: String,
     /// Null: it does not end.
-    #[serde(default)]
     pub end: Option<String>,
     pub user: Reference,
 }
 
 /// A shift that replaces whoever would be on call.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Override {
     pub id: String,
-    #[serde(rename = "type", default)]
+    #[serde(rename = "type")]
     pub kind: String,
     pub start: String,
     pub end: String,
@@ -201,11 +191,11 @@ pub struct OverridesCreate {
 }
 
 /// The result for one of several overrides.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct OverrideOutcome {
     pub status: u16,
-    #[serde(rename = "override", default, skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "override", skip_serializing_if = "Option::is_none")]
     pub made: Option<Override>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub errors: Option<Vec<String>>,
 }

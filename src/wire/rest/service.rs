@@ -9,54 +9,43 @@ use super::escalation_policy::EscalationPolicy;
 use super::incident::Urgency;
 use super::integration::Integration;
 use super::reference::{Linked, Reference, ReferenceInput, headed};
+use crate::tolerant::or_default;
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Service {
     #[serde(flatten)]
     pub head: Reference,
     pub name: String,
-    #[serde(default)]
     pub description: Option<String>,
     pub created_at: String,
     /// `active`, `warning` (something is acknowledged), `critical` (something is triggered) or `disabled`.
     pub status: String,
-    #[serde(default)]
     pub last_incident_timestamp: Option<String>,
-    pub escalation_policy: Linked<Box<EscalationPolicy>>,
-    #[serde(default)]
+    pub escalation_policy: Linked<EscalationPolicy>,
     pub teams: Vec<Reference>,
-    #[serde(default)]
     pub integrations: Vec<Linked<Integration>>,
     /// Seconds; null: off.
-    #[serde(default)]
     pub acknowledgement_timeout: Option<u64>,
     /// Seconds; null: off.
-    #[serde(default)]
     pub auto_resolve_timeout: Option<u64>,
     pub alert_creation: String,
-    #[serde(default)]
     pub alert_grouping: Option<String>,
-    #[serde(default)]
     pub alert_grouping_timeout: Option<u64>,
     pub alert_grouping_parameters: AlertGrouping,
+    #[serde(deserialize_with = "or_default")]
     pub incident_urgency_rule: IncidentUrgencyRule,
-    #[serde(default)]
     pub support_hours: Option<SupportHours>,
-    #[serde(default)]
+    #[serde(deserialize_with = "or_default")]
     pub scheduled_actions: Vec<ScheduledAction>,
     pub auto_pause_notifications_parameters: AutoPause,
-    #[serde(default)]
     pub addons: Vec<Reference>,
-    #[serde(default)]
     pub response_play: Option<Reference>,
     /// An addition of `pd`: seconds between reminders to those who acknowledged; null: none.
-    #[serde(default)]
     pub reminder_interval: Option<u64>,
     /// An addition of `pd`: acknowledged incidents are handed over at the end of a shift.
-    #[serde(default)]
     pub hand_over_acknowledged: bool,
     /// An addition of `pd`: seconds after the resolve in which a trigger reopens the incident; null: never.
-    #[serde(default)]
     pub reopen_within: Option<u64>,
 }
 
@@ -82,7 +71,7 @@ pub struct AutoPause {
     pub timeout: Option<u64>,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct IncidentUrgencyRule {
     /// `constant` or `use_support_hours`.
     #[serde(rename = "type")]
@@ -148,8 +137,9 @@ pub struct NamedTime {
     pub name: String,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum RuleUrgency {
     High,
     Low,

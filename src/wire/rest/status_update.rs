@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::envelope::named;
 use super::reference::Reference;
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct StatusUpdate {
     pub id: String,
     pub subject: Option<String>,
@@ -42,7 +42,7 @@ pub struct Subscribers {
 }
 
 /// The result of one subscription.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Subscription {
     pub subscriber_id: String,
     pub subscriber_type: String,
@@ -56,7 +56,7 @@ pub struct Subscription {
 named! { Subscription: "subscription", "subscriptions"; }
 
 /// The result of removing subscriptions.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Unsubscribed {
     pub deleted_count: usize,
     pub unauthorized_count: usize,

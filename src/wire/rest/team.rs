@@ -6,18 +6,17 @@ use serde::{Deserialize, Serialize};
 use super::envelope::named;
 use super::reference::{Reference, headed};
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Team {
     #[serde(flatten)]
     pub head: Reference,
     pub name: String,
-    #[serde(default)]
     pub description: Option<String>,
-    #[serde(default)]
     pub parent: Option<Reference>,
     pub default_role: String,
     /// An addition of `pd`: so long before each shift, its user gets a test page.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub test_before_shift_in_minutes: Option<u64>,
 }
 
@@ -34,7 +33,7 @@ pub struct TeamUpdate {
     pub test_before_shift_in_minutes: Option<Option<u64>>,
 }
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct Member {
     pub user: Reference,
     /// `manager`, `responder` or `observer`.

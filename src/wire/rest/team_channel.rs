@@ -6,7 +6,8 @@ use super::contact_method::ContactHealth;
 use super::envelope::named;
 use super::reference::Reference;
 
-#[derive(Clone, PartialEq, Debug, Serialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct TeamChannel {
     #[serde(flatten)]
     pub head: Reference,

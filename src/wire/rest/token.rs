@@ -5,9 +5,11 @@ use serde::{Deserialize, Serialize};
 use super::envelope::named;
 use super::reference::{Reference, ReferenceInput, headed};
 use super::user::Role;
+use crate::tolerant::OrUnknown;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, strum::IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum Scope {
     Full,
     Read,
@@ -15,24 +17,22 @@ pub enum Scope {
     Agent,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Token {
     #[serde(flatten)]
     pub head: Reference,
     pub label: String,
     /// Whom it acts as; null: the account.
-    #[serde(default)]
     pub user: Option<Reference>,
-    pub scope: Scope,
+    pub scope: OrUnknown<Scope>,
     /// Limits its rights in addition to its user's role; null: only its scope does.
-    #[serde(default)]
-    pub role: Option<Role>,
+    pub role: Option<OrUnknown<Role>>,
     pub created_at: String,
     /// Null: never.
-    #[serde(default)]
     pub expires_at: Option<String>,
     /// The secret; only in the response that creates the token.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<String>,
 }
 

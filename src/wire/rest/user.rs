@@ -8,9 +8,11 @@ use super::contact_method::ContactMethod;
 use super::envelope::named;
 use super::notification_rule::{HandoffRule, NotificationRule, StatusRule};
 use super::reference::{Linked, Reference, headed};
+use crate::tolerant::OrUnknown;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, VariantArray)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, VariantArray, strum::IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum Role {
     Owner,
     Admin,
@@ -22,38 +24,30 @@ pub enum Role {
     RestrictedAccess,
 }
 
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct User {
     #[serde(flatten)]
     pub head: Reference,
     pub name: String,
     pub email: String,
-    pub role: Role,
+    pub role: OrUnknown<Role>,
     pub time_zone: String,
-    #[serde(default)]
     pub color: Option<String>,
-    #[serde(default)]
     pub job_title: Option<String>,
-    #[serde(default)]
     pub description: Option<String>,
-    #[serde(default)]
     pub avatar_url: Option<String>,
-    #[serde(default)]
     pub created_at: Option<String>,
     pub billed: bool,
     pub invitation_sent: bool,
-    #[serde(default)]
     pub teams: Vec<Reference>,
-    #[serde(default)]
     pub contact_methods: Vec<Linked<ContactMethod>>,
-    #[serde(default)]
     pub notification_rules: Vec<Linked<NotificationRule>>,
     /// Additions of `pd`, with `include[]=notification_rules`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub oncall_handoff_notification_rules: Vec<HandoffRule>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub status_change_notification_rules: Vec<StatusRule>,
-    #[serde(default)]
     pub coordinated_incidents: Vec<Reference>,
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use pd_tui::model::picker::Picker;
-use pd_tui::model::read::text;
+use pd_tui::text::clean;
 use serde_json::Value;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -19,6 +19,7 @@ pub(super) struct Row {
 impl Row {
     /// Reads an incident; returns the text that is searched, too.
     pub(super) fn read(incident: &Value) -> (String, Self) {
+        let text = |value: &Value| value.as_str().map(clean).unwrap_or_default();
         let row = Self {
             id: text(&incident["id"]),
             number: incident["incident_number"].as_u64().unwrap_or(0),

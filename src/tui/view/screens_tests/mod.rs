@@ -9,14 +9,15 @@ mod rate;
 mod services;
 
 use pd_base::time::Timestamp;
-use pd_wire::stream::{Change, Hello};
+use pd_client::stream::Change;
+use pd_wire::stream::Hello;
 use ratatui::buffer::Buffer;
 use serde_json::{Value, json};
 
 use super::layout;
 use crate::message::{Command, Message};
 use crate::model::{ConnectionState, Model, Screen, Settings};
-use crate::tests::{draw, row, script};
+use crate::tests::{draw, event, row, script, wire};
 use crate::theme::{Theme, ThemeName};
 use crate::update::update;
 
@@ -75,11 +76,14 @@ fn reference(id: &str, name: &str) -> Value {
 }
 
 fn incident(number: u64, service: &str, status: &str, created_at: &str) -> Change {
-    Change::Incident(json!({"incident": {
-        "id": format!("Q{number}"), "incident_number": number, "title": format!("title {number}"),
-        "status": status, "urgency": "high", "created_at": created_at,
-        "service": reference(service, &service.to_lowercase()),
-    }}))
+    event(
+        "incident",
+        &json!({"incident": {
+            "id": format!("Q{number}"), "incident_number": number, "title": format!("title {number}"),
+            "status": status, "urgency": "high", "created_at": created_at,
+            "service": reference(service, &service.to_lowercase()),
+        }}),
+    )
 }
 
 #[test]

@@ -78,7 +78,7 @@ fn cluster() -> Value {
 }
 
 pub(super) fn fill(model: &mut Model) {
-    tell(model, Change::Status(json!({"status": cluster()})));
+    tell(model, event("status", &json!({"status": cluster()})));
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn what_is_wrong_is_first() {
 #[test]
 fn one_that_is_well_says_so() {
     let mut model = model(Screen::Nodes);
-    tell(&mut model, Change::Status(json!({"status": alone()})));
+    tell(&mut model, event("status", &json!({"status": alone()})));
     insta::assert_snapshot!("one_that_is_well_says_so_80x24", body(&mut model, 80, 24));
 }
 
@@ -108,7 +108,7 @@ fn before_the_server_told_it_is_not_known() {
 #[test]
 fn the_cursor_stays_on_its_row_while_problems_come() {
     let mut model = model(Screen::Nodes);
-    tell(&mut model, Change::Status(json!({"status": alone()})));
+    tell(&mut model, event("status", &json!({"status": alone()})));
     press(&mut model, "jjj");
     assert_eq!(super::super::ids(&model)[model.nodes.at], "store incidents");
     fill(&mut model);

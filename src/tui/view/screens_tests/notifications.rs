@@ -15,7 +15,7 @@ fn line(n: u64, seconds: u64, kind: &str, number: u64, rest: &Value) -> Change {
     for (key, value) in rest.as_object().unwrap() {
         entry[key] = value.clone();
     }
-    Change::LogEntry(json!({"log_entry": entry}))
+    event("log_entry", &json!({"log_entry": entry}))
 }
 
 fn sent(channel: &str, status: &str, detail: &str, user: &str) -> Value {

@@ -21,13 +21,13 @@ fn schedule(
         .iter()
         .map(|(name, entries)| json!({"name": name, "rendered_schedule_entries": entries}))
         .collect();
-    Schedule::read(&json!({"schedule": {
+    Schedule::read(&wire(&json!({
         "id": id, "name": name, "time_zone": "Europe/Berlin",
         "overrides_subschedule": {"rendered_schedule_entries": overrides},
         "schedule_layers": layers,
         "final_schedule": {"rendered_schedule_entries": last},
         "escalation_policies": [reference("P1", "default")],
-    }}))
+    })))
 }
 
 fn answer() -> OnCallResponse {
@@ -63,11 +63,11 @@ fn answer() -> OnCallResponse {
         ],
     );
     let target = |id: &str, kind: &str, name: &str| json!({"id": id, "type": kind, "summary": name});
-    let policy = Policy::read(&json!({"id": "P1", "name": "default", "escalation_rules": [
+    let policy = Policy::read(&wire(&json!({"id": "P1", "name": "default", "escalation_rules": [
         {"targets": [target("S1", "schedule_reference", "primary")]},
         {"targets": [target("S2", "schedule_reference", "secondary"), target("UANN", "user_reference", "ann")]},
         {"targets": [target("S9", "schedule_reference", "lost")]},
-    ]}));
+    ]})));
     let failed = ScheduleResult::Failed {
         schedule: crate::model::read::Reference { id: "S3".to_owned(), name: "third".to_owned() },
         reason: "the server refused".to_owned(),
@@ -86,7 +86,7 @@ fn oncalls(model: &mut Model) -> Vec<Command> {
             "user": reference(&format!("U{}", user.to_uppercase()), user),
         })
     };
-    tell(model, Change::Oncalls(json!({"oncalls": [on(1, "ann"), on(2, "bob"), on(2, "ann")]})))
+    tell(model, event("oncalls", &json!({"oncalls": [on(1, "ann"), on(2, "bob"), on(2, "ann")]})))
 }
 
 pub(super) fn fill(model: &mut Model) {
@@ -127,7 +127,7 @@ fn before_there_was_a_schedule_nobody_was_missing() {
             "schedule_layers": [{"name": "weekly", "start": start, "rendered_schedule_entries": shifts}],
             "final_schedule": {"rendered_schedule_entries": shifts},
         });
-        let schedules = vec![ScheduleResult::Loaded(Schedule::read(&value))];
+        let schedules = vec![ScheduleResult::Loaded(Schedule::read(&wire(&value)))];
         let result = Ok(OnCallResponse { schedules, policies: Vec::new(), more: false });
         update(&mut model, Message::OnCallData { window, result });
         let seen = body(&mut model, 120, 24);

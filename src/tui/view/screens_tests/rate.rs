@@ -6,7 +6,7 @@ use super::*;
 
 pub(super) fn fill(model: &mut Model) {
     let events: Vec<u64> = (0..60).map(|n| if n == 40 { 120 } else { (n * 7) % 30 }).collect();
-    tell(model, Change::Traffic(json!({"events": events})));
+    tell(model, event("traffic", &json!({"events": events})));
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn one_event_is_seen_beside_many_and_none_is_not() {
     let mut model = model(Screen::Rate);
     let mut events = vec![0; 60];
     (events[0], events[30], events[59]) = (u64::MAX / 100, 1, 0);
-    tell(&mut model, Change::Traffic(json!({"events": events})));
+    tell(&mut model, event("traffic", &json!({"events": events})));
     let drawn = body(&mut model, 80, 24);
     assert_eq!(drawn.matches('▁').count(), 1, "{drawn}");
     // The other bar is that of the incident.
@@ -46,7 +46,7 @@ fn one_event_is_seen_beside_many_and_none_is_not() {
 fn a_line_of_it_is_for_the_header() {
     let mut model = model(Screen::Rate);
     assert_eq!(super::super::rate::spark(&model, 10), None);
-    tell(&mut model, Change::Traffic(json!({"events": (0..60).map(|n| n % 5).collect::<Vec<_>>()})));
+    tell(&mut model, event("traffic", &json!({"events": (0..60).map(|n| n % 5).collect::<Vec<_>>()})));
     let line = super::super::rate::spark(&model, 10).unwrap();
     assert_eq!(line.to_string(), "·▂▄▆█·▂▄▆█");
 }

@@ -13,14 +13,17 @@ pub(super) fn fill(model: &mut Model) {
     };
     tell(
         model,
-        Change::Services(json!({"services": [
-            service("API", "api", "active", Some("2026-01-04T12:00:00Z")),
-            service("DB", "db, the large one", "critical", Some("2026-01-05T03:10:00Z")),
-            service("DB2", "db, the large one 2", "critical", Some("2026-01-05T03:00:00Z")),
-            service("QUEUE", "queue\u{1b}[31m", "warning", Some("2026-01-05T02:40:00Z")),
-            service("WIDE", "漢字仮名漢字仮名漢字仮名漢字仮名", "maintenance", None),
-            service("OLD", "old", "disabled", None),
-        ]})),
+        event(
+            "services",
+            &json!({"services": [
+                service("API", "api", "active", Some("2026-01-04T12:00:00Z")),
+                service("DB", "db, the large one", "critical", Some("2026-01-05T03:10:00Z")),
+                service("DB2", "db, the large one 2", "critical", Some("2026-01-05T03:00:00Z")),
+                service("QUEUE", "queue\u{1b}[31m", "warning", Some("2026-01-05T02:40:00Z")),
+                service("WIDE", "漢字仮名漢字仮名漢字仮名漢字仮名", "maintenance", None),
+                service("OLD", "old", "disabled", None),
+            ]}),
+        ),
     );
     for (number, service, status, created_at) in [
         (1, "DB", "triggered", "2026-01-05T02:30:00Z"),
