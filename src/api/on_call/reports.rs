@@ -17,8 +17,7 @@ use pd_domain::format::MOVING_IN;
 use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::schedule::{Span, clip};
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::report::{Rating, Report, WorkingTimes};
-use serde_json::{Value, json};
+use pd_wire::rest::report::{NoiseRow, PersonRow, Rating, Report, ServiceRow, WorkingTimes};
 
 use super::schedules::check_cost;
 use crate::calendars::ical_read;
@@ -78,15 +77,23 @@ async fn people(cx: RequestContext, Body(times): Body<WorkingTimes>) -> Reply {
     let mut loads: Vec<_> = people.loads.into_iter().collect();
     loads.sort_by_cached_key(|((month, user), _)| (*month, view.name(*user).to_lowercase()));
     let rows = loads.into_iter().map(|((month, user), load)| {
-        let mut row =
-            json!({"month": month.strftime("%Y-%m").to_string(), "id": user, "user": view.name(user)});
-        (row["hours"], row["pages"]) =
-            (hours(load.on_call.iter().sum()).into(), load.pages.iter().sum::<u64>().into());
-        for (index, kind) in ["day", "night", "weekend", "holiday"].into_iter().enumerate() {
-            row[format!("{kind}_hours")] = hours(load.on_call[index]).into();
-            row[format!("{kind}_pages")] = load.pages[index].into();
+        let [day_hours, night_hours, weekend_hours, holiday_hours] = load.on_call.map(hours);
+        let [day_pages, night_pages, weekend_pages, holiday_pages] = load.pages;
+        PersonRow {
+            month: month.strftime("%Y-%m").to_string(),
+            id: user.to_string(),
+            user: view.name(user).into_owned(),
+            hours: hours(load.on_call.iter().sum()),
+            day_hours,
+            night_hours,
+            weekend_hours,
+            holiday_hours,
+            pages: load.pages.iter().sum(),
+            day_pages,
+            night_pages,
+            weekend_pages,
+            holiday_pages,
         }
-        row
     });
     reply::one(Report { rows: rows.collect(), notes })
 }
@@ -153,16 +160,17 @@ async fn services(cx: RequestContext) -> Reply {
     while let Some(found) = incidents.try_next().await? {
         report.add(history::service_name(&cx, &found), found.incident());
     }
-    let rows = report.0.into_iter().map(|(name, it)| {
-        let mut row = json!({"service": name, "incidents": it.incidents, "pages": it.pages});
-        for (what, mut times) in [("acknowledge", it.to_acknowledge), ("resolve", it.to_resolve)] {
-            row[format!("{what}d")] = times.len().into();
-            for (figure, percent) in [("median", 50), ("p90", 90)] {
-                row[format!("{figure}_seconds_to_{what}")] =
-                    percentile(&mut times, percent).map(|it| it.as_secs()).into();
-            }
-        }
-        row
+    let seconds = |times: &mut [Duration], percent| percentile(times, percent).map(|time| time.as_secs());
+    let rows = report.0.into_iter().map(|(name, mut response)| ServiceRow {
+        service: name.to_string(),
+        incidents: response.incidents,
+        pages: response.pages,
+        acknowledged: response.to_acknowledge.len(),
+        median_seconds_to_acknowledge: seconds(&mut response.to_acknowledge, 50),
+        p90_seconds_to_acknowledge: seconds(&mut response.to_acknowledge, 90),
+        resolved: response.to_resolve.len(),
+        median_seconds_to_resolve: seconds(&mut response.to_resolve, 50),
+        p90_seconds_to_resolve: seconds(&mut response.to_resolve, 90),
     });
     reply::one(Report { rows: rows.collect(), notes: Vec::new() })
 }
@@ -176,15 +184,15 @@ async fn noise(cx: RequestContext) -> Reply {
     }
     let mut alerts: Vec<_> = report.0.into_iter().collect();
     alerts.sort_by_key(|(_, it)| Reverse((it.pages, it.incidents)));
-    let rows: Vec<Value> = alerts
-        .into_iter()
-        .map(|((service, _), it)| {
-            json!({
-                "alert": it.title, "service": service, "incidents": it.incidents, "pages": it.pages,
-                "fired_again": it.fired_again, "without_step": it.without_step,
-                "worth_it": it.worth_it, "not_worth_it": it.not_worth_it,
-            })
-        })
-        .collect();
-    reply::one(Report { rows, notes: Vec::new() })
+    let rows = alerts.into_iter().map(|((service, _), cost)| NoiseRow {
+        alert: cost.title.to_string(),
+        service: service.to_string(),
+        incidents: cost.incidents,
+        pages: cost.pages,
+        fired_again: cost.fired_again,
+        without_step: cost.without_step,
+        worth_it: cost.worth_it,
+        not_worth_it: cost.not_worth_it,
+    });
+    reply::one(Report { rows: rows.collect(), notes: Vec::new() })
 }

@@ -9,8 +9,7 @@ use pd_domain::incidents::decide::{RuleResult, dry_run_configuration, try_rule};
 use pd_domain::rule::{Rule, RuleScope};
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::event_rule::EventRule;
-use pd_wire::rest::report::Report;
-use serde_json::json;
+use pd_wire::rest::report::{Report, TrialRow};
 
 use super::{event_rules, rule_text};
 use crate::incidents::history;
@@ -59,10 +58,14 @@ async fn trial(cx: RequestContext, Body(One(rule)): Body<One<EventRule>>) -> Rep
             };
             *count += 1;
             if rows.len() < ROWS_MAX {
-                rows.push(json!({
-                    "incident_number": incident.number, "created_at": alert.created_at.to_iso(),
-                    "service": service.name, "alert": alert.summary(), "events": alert.events, "effect": effect,
-                }));
+                rows.push(TrialRow {
+                    incident_number: incident.number.0,
+                    created_at: alert.created_at.to_iso(),
+                    service: service.name.to_string(),
+                    alert: alert.summary().to_owned(),
+                    events: alert.events,
+                    effect,
+                });
             }
         }
         if matched > before {

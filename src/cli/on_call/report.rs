@@ -235,7 +235,7 @@ pub(crate) async fn print(
             .with("since", zone.instant(first.into()).to_iso())
             .with("until", zone.instant(first.saturating_add(1.month()).into()).to_iso());
     }
-    let One::<Report>(report) =
+    let One::<Report<Value>>(report) =
         client.with_timeouts(TIMEOUTS).send(&request.with("time_zone", clock.zone_name()?)).await?.json()?;
     session.list("row", &report.rows, columns, "nothing found in that time")?;
     report.notes.iter().for_each(|note| session.out.note(&escape(note)));

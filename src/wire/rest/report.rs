@@ -1,9 +1,8 @@
 //! Reports, ratings and trials of event rules; additions of `pd`.
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use super::envelope::named;
+use super::envelope::{Named, named};
 
 /// The body of `POST /reports/people`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -16,11 +15,73 @@ pub struct WorkingTimes {
 }
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
-pub struct Report {
-    /// Flat objects, whose fields depend on the report.
-    pub rows: Vec<Value>,
+pub struct Report<Row> {
+    pub rows: Vec<Row>,
     /// What a reader must know about the figures.
     pub notes: Vec<String>,
+}
+
+impl<Row> Named for Report<Row> {
+    const ONE: &'static str = "report";
+    const MANY: &'static str = "reports";
+}
+
+/// What one user carried in one month. Each hour and page counts for one kind of time.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct PersonRow {
+    /// `2026-11`.
+    pub month: String,
+    /// The user's id and name.
+    pub id: String,
+    pub user: String,
+    pub hours: f64,
+    pub day_hours: f64,
+    pub night_hours: f64,
+    pub weekend_hours: f64,
+    pub holiday_hours: f64,
+    pub pages: u64,
+    pub day_pages: u64,
+    pub night_pages: u64,
+    pub weekend_pages: u64,
+    pub holiday_pages: u64,
+}
+
+/// How fast the incidents of a service were answered.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct ServiceRow {
+    pub service: String,
+    pub incidents: u64,
+    pub pages: usize,
+    pub acknowledged: usize,
+    pub median_seconds_to_acknowledge: Option<u64>,
+    pub p90_seconds_to_acknowledge: Option<u64>,
+    pub resolved: usize,
+    pub median_seconds_to_resolve: Option<u64>,
+    pub p90_seconds_to_resolve: Option<u64>,
+}
+
+/// What an alert has cost, and whether it was worth it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct NoiseRow {
+    pub alert: String,
+    pub service: String,
+    pub incidents: u64,
+    pub pages: usize,
+    pub fired_again: usize,
+    pub without_step: usize,
+    pub worth_it: usize,
+    pub not_worth_it: usize,
+}
+
+/// What a rule on trial would have done to a past alert.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct TrialRow {
+    pub incident_number: u64,
+    pub created_at: String,
+    pub service: String,
+    pub alert: String,
+    pub events: u64,
+    pub effect: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -28,7 +89,4 @@ pub struct Rating {
     pub worth_it: bool,
 }
 
-named! {
-    Report: "report", "reports";
-    Rating: "rating", "ratings";
-}
+named! { Rating: "rating", "ratings"; }
