@@ -36,6 +36,14 @@ impl<T> Typed<T> {
         &self.json
     }
 
+    /// The objects of its list `E::MANY`, each with its own JSON.
+    ///
+    /// # Errors
+    /// As [`tolerant::read`].
+    pub fn embedded<E: Named + DeserializeOwned>(&self) -> Result<Vec<Typed<E>>, serde_json::Error> {
+        self.json[E::MANY].as_array().into_iter().flatten().cloned().map(Typed::read).collect()
+    }
+
     pub fn into_json(self) -> Value {
         self.json
     }

@@ -121,7 +121,9 @@ impl View<'_> {
             health: health(&method.health, is_canary),
             address: self.viewer.address(user, method, address),
             blacklisted: false,
-            enabled: ALWAYS_ENABLED.contains(&method.channel) || self.channels.contains(&method.channel),
+            enabled: Some(
+                ALWAYS_ENABLED.contains(&method.channel) || self.channels.contains(&method.channel),
+            ),
             country_code: method.country_code,
             send_short_email: (method.channel.spec().extra == Some(ExtraField::ShortEmail))
                 .then_some(method.send_short_email),

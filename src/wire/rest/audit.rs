@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::envelope::named;
 use super::reference::Reference;
 
 /// A page of the audit log, the newest record first.
@@ -26,6 +27,8 @@ pub struct Record {
     pub action: String,
     pub details: Details,
 }
+
+named! { Record: "record", "records"; }
 
 /// How the caller was authenticated.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]

@@ -18,8 +18,8 @@ pub struct ContactMethod {
     pub label: String,
     pub address: String,
     pub blacklisted: bool,
-    /// Whether `pd` can send there: a provider is configured.
-    pub enabled: bool,
+    /// Whether `pd` can send there: a provider is configured. Another server may not say.
+    pub enabled: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub country_code: Option<u16>,
     #[serde(skip_serializing_if = "Option::is_none")]
