@@ -6,15 +6,17 @@ use pd_base::address;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_wire::configuration::{
-    Configuration, ContactMethod, Level, NotificationRule, Policy, Rule, Schedule, Service, Target, User,
+    Configuration, ContactMethod, Level, NotificationRule, Policy, Rule, Schedule, Service, Target, Team,
+    User,
 };
 
 use super::layers::{DAY, Part, length};
-use super::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount, literal};
+use crate::json::literal;
+use crate::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount};
 
 /// Leaves room for a number in the shortest limit of names.
 const NAME_CHARS_MAX: usize = 90;
-const TARGETS_MAX: usize = 10;
+pub(crate) const TARGETS_MAX: usize = 10;
 const LEVELS_MAX: usize = 20;
 const RULES_MAX: usize = 200;
 /// The wait of a last level that has none, in seconds.
@@ -25,10 +27,12 @@ pub(crate) struct Builder {
     pub(crate) file: Configuration,
     /// These three by the source's ids.
     pub(crate) emails: BTreeMap<String, String>,
-    pub(crate) teams: BTreeMap<String, String>,
+    teams: BTreeMap<String, String>,
     schedules: BTreeMap<String, SourceSchedule>,
-    overrides: Vec<ImportedOverride>,
+    pub(crate) overrides: Vec<ImportedOverride>,
     names: BTreeSet<(Kind, String)>,
+    /// In the order in which they came up.
+    notes: Vec<String>,
     /// By reason: a large account has the same one for thousands of users.
     skipped: BTreeMap<String, BTreeSet<String>>,
     /// For services that page nobody, once there is one.
@@ -60,8 +64,8 @@ pub(crate) struct Route {
 
 impl Builder {
     pub(crate) fn new(now: Timestamp) -> Self {
-        let (file, emails, teams, schedules, overrides, names, skipped) = Default::default();
-        Self { now, file, emails, teams, schedules, overrides, names, skipped, spare: None }
+        let (file, emails, teams, schedules, overrides, names, notes, skipped) = Default::default();
+        Self { now, file, emails, teams, schedules, overrides, names, notes, skipped, spare: None }
     }
 
     pub(crate) fn finish(self) -> TranslatedAccount {
@@ -70,15 +74,22 @@ impl Builder {
         TranslatedAccount {
             configuration: self.file,
             overrides: self.overrides,
-            skipped: skipped.collect(),
+            skipped: self.notes.into_iter().chain(skipped).collect(),
             schedules: self.schedules.into_values().collect(),
         }
     }
 
+    /// Says on a line of its own what is not carried over.
+    pub(crate) fn note(&mut self, what: &str, why: &str) {
+        self.notes.push(format!("{what}: {why}"));
+    }
+
+    /// Adds a name to the line that lists all which are not carried over for this reason.
     pub(crate) fn skip(&mut self, name: &str, why: &str) {
         self.skipped.entry(why.to_owned()).or_default().insert(format!("`{name}`"));
     }
 
+    /// A free name, from a source that allows empty and long ones.
     pub(crate) fn unique_name(&mut self, kind: Kind, wanted: &str) -> String {
         let wanted: String = Some(wanted.trim())
             .filter(|it| !it.is_empty())
@@ -86,6 +97,11 @@ impl Builder {
             .chars()
             .take(NAME_CHARS_MAX)
             .collect();
+        self.free_name(kind, &wanted)
+    }
+
+    /// Takes the name, or else the first free one of `NAME (2)`, `NAME (3)` and so on.
+    pub(crate) fn free_name(&mut self, kind: Kind, wanted: &str) -> String {
         let mut names =
             (1..).map(|n| if n == 1 { wanted.trim().to_owned() } else { format!("{wanted} ({n})") });
         names.find(|name| self.names.insert((kind, name.to_lowercase()))).unwrap_or_default()
@@ -164,6 +180,11 @@ impl Builder {
         })
     }
 
+    pub(crate) fn team(&mut self, id: String, team: Team) {
+        self.teams.insert(id, team.name.clone());
+        self.file.teams.get_or_insert_default().push(team);
+    }
+
     pub(crate) fn team_names(&self, id: &str) -> Option<Vec<String>> {
         self.teams.get(id).map(|name| vec![name.clone()])
     }
@@ -179,26 +200,14 @@ impl Builder {
     ) {
         parts.resize_with(parts.len().max(1), Part::default);
         let mut names = Vec::new();
-        for (number, part) in (1..).zip(parts) {
+        for (number, mut part) in (1..).zip(parts) {
             let name = self.unique_name(
                 Kind::Schedule,
                 &if number == 1 { head.name.clone() } else { format!("{} / {number}", head.name) },
             );
-            let covers = part
-                .overrides
-                .into_iter()
-                .filter(|it| it.end > self.now && self.names.contains(&(Kind::User, it.user.clone())));
-            self.overrides.extend(covers.map(|it| ImportedOverride {
-                schedule: name.clone(),
-                user: it.user,
-                start: it.start.to_iso(),
-                end: it.end.to_iso(),
-            }));
-            self.file.schedules.get_or_insert_default().push(Schedule {
-                name: name.clone(),
-                layers: part.layers,
-                ..head.clone()
-            });
+            part.overrides
+                .retain(|it| it.end > self.now && self.names.contains(&(Kind::User, it.user.clone())));
+            self.schedule_part(Schedule { name: name.clone(), ..head.clone() }, part);
             names.push(name);
         }
         if names.len() > 1 {
@@ -208,18 +217,34 @@ impl Builder {
         self.schedules.insert(id, SourceSchedule { names, shifts, caveats });
     }
 
+    /// Adds one of the schedules that a schedule of the source becomes. `head` has a free name.
+    pub(crate) fn schedule_part(&mut self, head: Schedule, part: Part) {
+        self.overrides.extend(part.overrides.into_iter().map(|shift| ImportedOverride {
+            schedule: head.name.clone(),
+            user: shift.user,
+            start: shift.start.to_iso(),
+            end: shift.end.to_iso(),
+        }));
+        self.file.schedules.get_or_insert_default().push(Schedule { layers: part.layers, ..head });
+    }
+
+    /// Says which schedules one of the source becomes, for the policies that page it.
+    pub(crate) fn name_schedule(&mut self, id: String, names: Vec<String>) {
+        self.schedules.insert(id, SourceSchedule { names, shifts: Vec::new(), caveats: Vec::new() });
+    }
+
+    pub(crate) fn schedule_names(&self, id: &str) -> &[String] {
+        self.schedules.get(id).map_or(&[], |schedule| &schedule.names)
+    }
+
     /// Says that a rotation has become overrides, which end.
     pub(crate) fn skip_rotation(&mut self, schedule: &str, feature: &str) {
         self.skip(schedule, &format!("rotations with {feature}; their shifts are overrides here and END after about 4 months, so give these schedules layers"));
     }
 
     pub(crate) fn schedule_targets(&self, id: &str) -> Vec<Target> {
-        self.schedules
-            .get(id)
-            .into_iter()
-            .flat_map(|it| &it.names)
-            .map(|name| Target { user: None, schedule: Some(name.clone()) })
-            .collect()
+        let target = |name: &String| Target { user: None, schedule: Some(name.clone()) };
+        self.schedule_names(id).iter().map(target).collect()
     }
 
     pub(crate) fn user_targets<'a>(&self, ids: impl IntoIterator<Item = &'a str>) -> Vec<Target> {

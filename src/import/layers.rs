@@ -4,7 +4,7 @@ use pd_base::config;
 use pd_base::time::{Timestamp, parse_time_of_day};
 use pd_wire::configuration::{DAYS, DurationValue, Layer, Restriction};
 
-use super::Shift;
+use crate::Shift;
 
 /// In seconds.
 pub const HOUR: u64 = 3_600;

@@ -2,6 +2,7 @@
 
 pub(crate) mod builder;
 pub mod grafana_oncall;
+mod json;
 pub mod layers;
 pub mod opsgenie;
 pub mod pagerduty;
@@ -53,39 +54,12 @@ pub struct Shift {
 
 impl Shift {
     pub fn of(start: &Value, end: &Value, user: &str) -> Option<Self> {
-        Some(Self { start: time(start)?, end: time(end)?, user: user.to_lowercase() })
+        Self::parse(json::text(start), json::text(end), user)
+    }
+
+    /// `None`: a time is not ISO 8601, or the shift is empty.
+    pub fn parse(start: &str, end: &str, user: &str) -> Option<Self> {
+        Some(Self { start: Timestamp::parse(start)?, end: Timestamp::parse(end)?, user: user.to_lowercase() })
             .filter(|it| it.start < it.end)
     }
-}
-
-pub(crate) fn time(value: &Value) -> Option<Timestamp> {
-    Timestamp::parse(value.as_str()?)
-}
-
-pub(crate) fn number(value: &Value) -> u64 {
-    value.as_u64().unwrap_or_default()
-}
-
-/// A text that is not blank.
-pub(crate) fn given(value: &Value) -> Option<String> {
-    Some(text(value).trim().to_owned()).filter(|it| !it.is_empty())
-}
-
-/// A text in the condition of an event rule.
-pub(crate) fn literal(text: &str) -> String {
-    Value::from(text).to_string()
-}
-
-/// A text; empty if it is none.
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-pub(crate) fn id(value: &Value) -> String {
-    text(&value["id"]).to_owned()
-}
-
-/// The items of a list; none if it is none.
-pub(crate) fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 
-use super::{Shift, SourceSchedule};
+use crate::{Shift, SourceSchedule};
 
 pub const PROVED_FOR: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 

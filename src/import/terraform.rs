@@ -75,7 +75,7 @@ impl Writer {
 
     /// Names must not become expressions.
     fn text(&mut self, name: &str, text: &str) {
-        let quoted = super::literal(&text.replace(['\u{8}', '\u{c}'], " "));
+        let quoted = crate::json::literal(&text.replace(['\u{8}', '\u{c}'], " "));
         self.value(name, quoted.replace("${", "$${").replace("%{", "%%{"));
     }
 

@@ -8,7 +8,7 @@ use pd_base::zone::Zone;
 use pd_client::{Client, Error, Request};
 use serde_json::Value;
 
-use crate::{id, items, number, text};
+use crate::json::{id, items, number, text};
 
 const PAGES_MAX: u64 = 1_000;
 const SHIFTS_FOR: Duration = Duration::from_secs(120 * 24 * 60 * 60);

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{Account, Database};
 use crate::builder::{Builder, Notification};
-use crate::{given, id, items, number, text};
+use crate::json::{given, id, items, number, text};
 
 pub(super) fn people(out: &mut Builder, account: &Account, database: &Database) {
     account.users.iter().for_each(|it| user(out, it, account.rules.of(&it["id"]), database));
@@ -19,8 +19,7 @@ pub(super) fn people(out: &mut Builder, account: &Account, database: &Database) 
             .into_iter()
             .map(|email| Member { user: email.clone(), role: Some("responder".to_owned()) })
             .collect();
-        out.teams.insert(id(team), name.clone());
-        out.file.teams.get_or_insert_default().push(Team { name, members: Some(members), ..Team::default() });
+        out.team(id(team), Team { name, members: Some(members), ..Team::default() });
     }
 }
 

@@ -10,9 +10,10 @@ use pd_wire::configuration::{Layer, Restriction, Schedule};
 use serde_json::Value;
 
 use super::Account;
+use crate::Shift;
 use crate::builder::Builder;
+use crate::json::{given, id, items, number, text};
 use crate::layers::{DAY, HOUR, Part, WEEK, add_layer, add_shifts, fits, length, restriction};
-use crate::{Shift, given, id, items, number, text};
 
 const UNKNOWN: &str = "turns that layers do not have, such as months";
 const WEEKDAYS: [&str; 7] = ["MO", "TU", "WE", "TH", "FR", "SA", "SU"];

@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use super::{Account, Database, people};
 use crate::builder::{Builder, Route, Step};
+use crate::json::{given, id, items, literal, number, text, time};
 use crate::layers::length;
-use crate::{given, id, items, literal, number, text, time};
 
 /// How often Grafana OnCall repeats a chain.
 const REPEATS: u8 = 5;

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::{items, literal, text};
+use crate::json::{items, literal, text};
 
 /// The error is what conditions here do not have.
 pub(super) fn condition(rule: &Value, criteria: &Value) -> Result<String, &'static str> {

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Account, delay};
 use crate::builder::{Builder, Step};
-use crate::{given, id, items, number, text};
+use crate::json::{given, id, items, number, text};
 
 /// Services without names, by the id of the escalation, schedule or user that they page.
 pub(super) struct Escalations(BTreeMap<String, Option<Service>>);

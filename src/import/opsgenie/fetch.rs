@@ -6,7 +6,7 @@ use pd_base::time::Timestamp;
 use pd_client::{Client, Error, Request};
 use serde_json::Value;
 
-use crate::{id, items};
+use crate::json::{id, items};
 
 const LIST_MAX: usize = 50_000;
 /// A timeline begins with its month, so this gives at least four more.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::{items, text};
+use crate::json::{items, text};
 
 /// By the integration's name in lower case, without hyphens.
 #[derive(Default)]

@@ -8,15 +8,15 @@ mod people;
 mod schedules;
 mod services;
 
+use pd_base::time::Timestamp;
 use serde_json::Value;
 
 pub use self::fetch::{Account, fetch};
 pub use self::keys::Keys;
-use pd_base::time::Timestamp;
-
+use crate::TranslatedAccount;
 use crate::builder::Builder;
+use crate::json::{number, text};
 use crate::layers::{DAY, HOUR};
-use crate::{TranslatedAccount, number, text};
 
 pub fn translate(account: &Account, keys: &Keys, now: Timestamp) -> TranslatedAccount {
     let mut out = Builder::new(now);
@@ -30,7 +30,7 @@ pub fn translate(account: &Account, keys: &Keys, now: Timestamp) -> TranslatedAc
     out.finish()
 }
 
-fn seconds(amount: &Value, unit: &Value) -> u64 {
+fn in_seconds(amount: &Value, unit: &Value) -> u64 {
     number(amount).saturating_mul(match text(unit) {
         "seconds" => 1,
         "hours" => HOUR,
@@ -40,5 +40,5 @@ fn seconds(amount: &Value, unit: &Value) -> u64 {
 }
 
 fn delay(value: &Value) -> u64 {
-    seconds(&value["timeAmount"], &value["timeUnit"])
+    in_seconds(&value["timeAmount"], &value["timeUnit"])
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::delay;
 use crate::builder::{Builder, Notification};
-use crate::{given, id, items, number, text};
+use crate::json::{given, id, items, number, text};
 
 pub(super) fn user(out: &mut Builder, user: &Value) {
     let email = text(&user["username"]);
@@ -88,11 +88,8 @@ pub(super) fn team(out: &mut Builder, team: &Value) {
         Some(Member { user: out.emails.get(&id(&it["user"]))?.clone(), role: Some(role.to_owned()) })
     };
     let members = Some(items(&team["members"]).filter_map(member).collect());
-    out.teams.insert(id(team), name.clone());
-    out.file.teams.get_or_insert_default().push(Team {
-        name,
-        description: given(&team["description"]),
-        members,
-        test_before_shift: None,
-    });
+    out.team(
+        id(team),
+        Team { name, description: given(&team["description"]), members, test_before_shift: None },
+    );
 }

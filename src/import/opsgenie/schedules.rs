@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use pd_wire::configuration::{DAYS, Layer, Restriction, Schedule};
 use serde_json::Value;
 
+use crate::Shift;
 use crate::builder::Builder;
+use crate::json::{given, id, items, number, text, time};
 use crate::layers::{DAY, HOUR, WEEK, add_layer, add_shifts, fits, length, restriction};
-use crate::{Shift, given, id, items, number, text, time};
 
 pub(super) fn schedule(out: &mut Builder, schedule: &Value) {
     let name = text(&schedule["name"]);

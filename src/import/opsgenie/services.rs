@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 
 use super::conditions::condition;
 use super::escalations::{Escalations, default_route};
-use super::{Account, Keys, delay, seconds};
+use super::{Account, Keys, delay, in_seconds};
 use crate::builder::{Builder, Route};
+use crate::json::{given, id, items, literal, text, time};
 use crate::layers::{DAY, length};
-use crate::{given, id, items, literal, text, time};
 
 /// Types of integrations whose senders use the Alert API.
 const API_TYPES: [&str; 5] = ["API", "Prometheus", "Grafana", "GrafanaV2", "Zabbix"];
@@ -60,7 +60,7 @@ pub(super) fn services(out: &mut Builder, account: &Account, keys: &Keys) {
     for it in &account.heartbeats {
         let name = text(&it["name"]).to_owned();
         let index = service_of(out, &name, &it["ownerTeam"]);
-        let period = Some(length(seconds(&it["interval"], &it["intervalUnit"]).clamp(60, 366 * DAY)));
+        let period = Some(length(in_seconds(&it["interval"], &it["intervalUnit"]).clamp(60, 366 * DAY)));
         let new = Heartbeat {
             name,
             service: out.service_at(index).name.clone(),

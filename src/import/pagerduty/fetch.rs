@@ -7,7 +7,7 @@ use pd_base::time::Timestamp;
 use pd_client::{Client, Error, Request, pages};
 use serde_json::{Value, json};
 
-use super::text;
+use crate::json::text;
 use crate::proof::PROVED_FOR;
 
 /// PagerDuty returns no more items of a list.

@@ -3,10 +3,10 @@
 use jiff::civil::DateTime;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_wire::configuration::{DurationValue, Layer, Restriction};
+use pd_wire::configuration::{DAYS, DurationValue, Layer, Restriction};
 use serde_json::Value;
 
-use super::{DAYS, items, text};
+use crate::json::{items, text, time};
 use crate::layers::{DAY, HOUR, WEEK};
 
 /// Limits of a layer: its users, and the length of its turns in seconds.
@@ -31,7 +31,7 @@ enum ShiftPattern {
 /// # Errors
 /// The feature of the event that layers do not have.
 pub(super) fn layers(event: &Value, users: &[String], zone: &Zone) -> Result<Vec<Vec<Layer>>, &'static str> {
-    let at = |name: &str| Timestamp::parse(text(&event[name]["date_time"]));
+    let at = |name: &str| time(&event[name]["date_time"]);
     let (Some(first), Some(end)) = (at("start_time"), at("end_time")) else {
         return Err("times that cannot be read");
     };

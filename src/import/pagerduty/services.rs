@@ -7,34 +7,41 @@ use pd_base::kind::EVENTS_V2;
 use pd_wire::configuration::{DurationValue, Grouping, Integration, Service, SupportHours, Weekly, Window};
 use serde_json::Value;
 
-use super::translate::Translator;
-use super::{DAYS, id, items, text};
+use super::{Names, day_name};
+use crate::builder::Builder;
+use crate::json::{id, items, number, positive, text, verbatim};
 
 /// The shortest pause that PagerDuty offers, in seconds.
 const PAUSE_MIN: u64 = 120;
 
-pub(super) fn service(it: &mut Translator, service: &Value) -> Option<Service> {
-    let name = it.services.get(&id(service)).cloned().unwrap_or_default();
+/// One that is not carried over is removed from `names`. `settings` are those for grouping, by the id of the service.
+pub(super) fn service(
+    out: &mut Builder,
+    service: &Value,
+    names: &mut Names,
+    policies: &Names,
+    settings: &BTreeMap<String, &Value>,
+) -> Option<Service> {
+    let name = names.get(&id(service)).cloned().unwrap_or_default();
     let what = format!("service `{name}`");
-    let Some(policy) = it.policies.get(text(&service["escalation_policy"]["id"])).cloned() else {
-        it.skip(&what, "its escalation policy is not carried over");
-        it.services.remove(&id(service));
+    let Some(policy) = policies.get(&id(&service["escalation_policy"])).cloned() else {
+        out.note(&what, "its escalation policy is not carried over");
+        names.remove(&id(service));
         return None;
     };
-    let length = |name: &str| service[name].as_u64().filter(|it| *it > 0).map(DurationValue::Seconds);
+    let length = |name: &str| positive(&service[name]).map(DurationValue::Seconds);
     let rule = &service["incident_urgency_rule"];
     let constant = rule["urgency"].as_str().unwrap_or("high").to_owned();
     let by_hours = text(&rule["type"]) == "use_support_hours";
     let part = |name: &str| rule[name]["urgency"].as_str().filter(|_| by_hours).map(str::to_owned);
-    let pause = auto_pause(it, &what, &service["auto_pause_notifications_parameters"]);
-    let setting = it.grouping.get(&id(service)).cloned();
-    let grouping = match &setting {
+    let pause = auto_pause(out, &what, &service["auto_pause_notifications_parameters"]);
+    let grouping = match settings.get(&id(service)) {
         // Settings count seconds.
-        Some(setting) => grouping(it, &what, setting, 1),
-        None => grouping(it, &what, &service["alert_grouping_parameters"], 60),
+        Some(setting) => grouping(out, &what, setting, 1),
+        None => grouping(out, &what, &service["alert_grouping_parameters"], 60),
     };
     Some(Service {
-        description: service["description"].as_str().filter(|it| !it.is_empty()).map(str::to_owned),
+        description: verbatim(&service["description"]),
         disabled: text(&service["status"]) == "disabled",
         escalation_policy: policy,
         urgency: Some(if by_hours { "support_hours".to_owned() } else { constant }),
@@ -50,7 +57,7 @@ pub(super) fn service(it: &mut Translator, service: &Value) -> Option<Service> {
         urgency_at_start: scheduled_urgency(service, "support_hours_start"),
         urgency_at_end: scheduled_urgency(service, "support_hours_end"),
         grouping,
-        integrations: Some(integrations(it, &what, service)),
+        integrations: Some(integrations(out, &what, service)),
         event_rules: None,
         name,
     })
@@ -67,8 +74,7 @@ fn hours(hours: &Value) -> Option<SupportHours> {
 }
 
 fn days(numbers: &Value) -> Vec<String> {
-    let name = |day: &Value| DAYS.get(usize::try_from(day.as_u64()?).ok()?.checked_sub(1)?);
-    items(numbers).filter_map(name).map(|it| (*it).to_owned()).collect()
+    items(numbers).filter_map(day_name).collect()
 }
 
 fn scheduled_urgency(service: &Value, edge: &str) -> Option<String> {
@@ -77,23 +83,23 @@ fn scheduled_urgency(service: &Value, edge: &str) -> Option<String> {
 }
 
 /// How long alerts are paused before they page. 0 means the pause that PagerDuty recommends.
-fn auto_pause(it: &mut Translator, what: &str, given: &Value) -> Option<DurationValue> {
+fn auto_pause(out: &mut Builder, what: &str, given: &Value) -> Option<DurationValue> {
     if given["enabled"] != true {
         return None;
     }
-    let some = |name: &str| given[name].as_u64().filter(|seconds| *seconds > 0);
+    let some = |name: &str| positive(&given[name]);
     let seconds = some("timeout").or_else(|| some("recommended_timeout")).unwrap_or_else(|| {
         let why = "the recommended pause before notifications, which PagerDuty did not name";
-        it.skip(what, &format!("{why}: it is {} minutes here", PAUSE_MIN / 60));
+        out.note(what, &format!("{why}: it is {} minutes here", PAUSE_MIN / 60));
         PAUSE_MIN
     });
     Some(DurationValue::Seconds(seconds))
 }
 
 /// Services and settings differ only in the `unit`, in seconds, of the timeout of a grouping by time alone.
-fn grouping(it: &mut Translator, what: &str, given: &Value, unit: u64) -> Option<Grouping> {
+fn grouping(out: &mut Builder, what: &str, given: &Value, unit: u64) -> Option<Grouping> {
     let config = &given["config"];
-    let some = |name: &str| config[name].as_u64().filter(|seconds| *seconds > 0);
+    let some = |name: &str| positive(&config[name]);
     match given["type"].as_str()? {
         "time" => {
             let within = some("timeout").map(|time| DurationValue::Seconds(time.saturating_mul(unit)));
@@ -101,7 +107,7 @@ fn grouping(it: &mut Translator, what: &str, given: &Value, unit: u64) -> Option
         }
         kind @ ("content_based" | "content_based_intelligent") => {
             if kind == "content_based_intelligent" {
-                it.skip(what, "the intelligent part of its grouping of alerts: it goes by the fields alone");
+                out.note(what, "the intelligent part of its grouping of alerts: it goes by the fields alone");
             }
             Some(Grouping {
                 fields: Some(items(&config["fields"]).filter_map(Value::as_str).map(str::to_owned).collect()),
@@ -112,30 +118,28 @@ fn grouping(it: &mut Translator, what: &str, given: &Value, unit: u64) -> Option
             })
         }
         other => {
-            it.skip(what, &format!("{other} grouping of alerts: nobody could say why alerts were joined"));
+            out.note(what, &format!("{other} grouping of alerts: nobody could say why alerts were joined"));
             None
         }
     }
 }
 
 /// Settings by the id of the service. One setting may join alerts of several services.
-pub(super) fn grouping_settings(settings: &[Value], left_out: &mut Vec<String>) -> BTreeMap<String, Value> {
+pub(super) fn grouping_settings<'a>(out: &mut Builder, settings: &'a [Value]) -> BTreeMap<String, &'a Value> {
     let mut found = BTreeMap::new();
     for setting in settings {
         let services: Vec<&Value> = items(&setting["services"]).collect();
         if services.len() > 1 {
-            let name = text(&setting["name"]);
-            left_out.push(format!(
-                "alert grouping setting `{name}`: it joins alerts of {} services; here each service groups its own",
-                services.len()
-            ));
+            let why =
+                format!("it joins alerts of {} services; here each service groups its own", services.len());
+            out.note(&format!("alert grouping setting `{}`", text(&setting["name"])), &why);
         }
-        found.extend(services.into_iter().map(|service| (id(service), setting.clone())));
+        found.extend(services.into_iter().map(|service| (id(service), setting)));
     }
     found
 }
 
-fn integrations(it: &mut Translator, what: &str, service: &Value) -> Vec<Integration> {
+fn integrations(out: &mut Builder, what: &str, service: &Value) -> Vec<Integration> {
     let mut found = Vec::new();
     for integration in items(&service["integrations"]) {
         let name =
@@ -143,7 +147,7 @@ fn integrations(it: &mut Translator, what: &str, service: &Value) -> Vec<Integra
         if integration["integration_email"].is_string() {
             match mail_integration(&name, integration) {
                 Ok(integration) => {
-                    it.skip(
+                    out.note(
                         what,
                         &format!(
                             "the delivery of mail to `{name}`: its senders must reach this installation"
@@ -151,12 +155,12 @@ fn integrations(it: &mut Translator, what: &str, service: &Value) -> Vec<Integra
                     );
                     found.push(integration);
                 }
-                Err(error) => it.skip(what, &format!("the integration `{name}`: {error}")),
+                Err(error) => out.note(what, &format!("the integration `{name}`: {error}")),
             }
             continue;
         }
         let Some(key) = integration["integration_key"].as_str().filter(|key| key.len() == 32) else {
-            it.skip(what, &format!("the integration `{name}`, which has no key of 32 characters"));
+            out.note(what, &format!("the integration `{name}`, which has no key of 32 characters"));
             continue;
         };
         let kind = text(&integration["type"]);
@@ -171,19 +175,19 @@ fn integrations(it: &mut Translator, what: &str, service: &Value) -> Vec<Integra
     found
 }
 
-pub(super) fn window(it: &mut Translator, window: &Value) -> Option<Window> {
+pub(super) fn window(out: &mut Builder, window: &Value, service_names: &Names) -> Option<Window> {
     let description = text(&window["description"]).to_owned();
     let what = format!("maintenance window `{description}`");
     let mut services = Vec::new();
     for service in items(&window["services"]) {
-        match it.services.get(text(&service["id"])) {
+        match service_names.get(&id(service)) {
             Some(name) => services.push(name.clone()),
-            None => it.skip(&what, "a service that is not carried over"),
+            None => out.note(&what, "a service that is not carried over"),
         }
     }
     let when = window["condition"].as_str().map(str::to_owned);
     if services.is_empty() && when.is_none() {
-        it.skip(&what, "it is for no service");
+        out.note(&what, "it is for no service");
         return None;
     }
     // Only `pd` has recurring windows.
@@ -192,7 +196,7 @@ pub(super) fn window(it: &mut Translator, window: &Value) -> Option<Window> {
         time_zone: text(&recurrence["time_zone"]).to_owned(),
         days: days(&recurrence["days_of_week"]),
         start: text(&recurrence["start_time_of_day"]).to_owned(),
-        duration: DurationValue::Seconds(recurrence["duration_seconds"].as_u64().unwrap_or_default()),
+        duration: DurationValue::Seconds(number(&recurrence["duration_seconds"])),
         until: recurrence["until"].as_str().map(str::to_owned),
     });
     let once = |name: &str| window[name].as_str().filter(|_| weekly.is_none()).map(str::to_owned);

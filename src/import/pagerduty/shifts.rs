@@ -3,93 +3,59 @@
 
 use std::collections::BTreeSet;
 
-use pd_base::time::Timestamp;
+use pd_base::kind::Kind;
 use pd_base::zone::Zone;
 use pd_wire::configuration::{Layer, Schedule};
 use serde_json::Value;
 
-use super::translate::Translator;
-use super::{id, items, rotation, text};
-use crate::layers::overlap;
-use crate::{ImportedOverride, Shift};
+use super::{rotation, schedule_head, schedule_name};
+use crate::Shift;
+use crate::builder::Builder;
+use crate::json::{id, items, text, time};
+use crate::layers::{Part, add_shifts, overlap};
 
-/// One of the resulting schedules.
-struct SchedulePart {
+/// Where the layers of a part come from. The parts without layers come after those that have an origin.
+struct Origin {
     zone: String,
-    turns: Vec<Layer>,
     /// The ids of its rotations, each with the users that it has of it.
     rotations: Vec<(String, Vec<String>)>,
-    overrides: Vec<Shift>,
 }
 
-/// The schedules that one becomes. Overrides are collected in the translator.
-pub(super) fn schedules(it: &mut Translator, schedule: &Value, now: Timestamp) -> Vec<Schedule> {
-    let name = it.schedules.get(&id(schedule)).cloned().unwrap_or_default();
+/// Adds the schedules that one becomes.
+pub(super) fn schedule(out: &mut Builder, schedule: &Value) {
+    let (name, own_zone) = (schedule_name(out, schedule), text(&schedule["time_zone"]));
     let what = format!("schedule `{name}`");
-    let own_zone = text(&schedule["time_zone"]).to_owned();
-    let mut parts: Vec<SchedulePart> = Vec::new();
-    let mut single: BTreeSet<String> = BTreeSet::new();
+    let (mut parts, mut origins, mut single) = (Vec::new(), Vec::new(), BTreeSet::new());
     for rotation in items(&schedule["rotations"]) {
-        match turns(it, rotation, &what, &own_zone, now) {
+        match turns(out, rotation, &what, own_zone) {
             Ok(found) => {
-                for (zone, turns) in found {
-                    add_layers(&mut parts, &id(rotation), &zone, turns);
+                for (zone, layers) in found {
+                    add_layers(&mut parts, &mut origins, id(rotation), zone, layers);
                 }
             }
             Err(why) => {
                 single.insert(id(rotation));
-                it.skip(&what, &format!("{why}; the shifts of the next year are carried over as overrides"));
+                out.note(&what, &format!("{why}; the shifts of the next year are carried over as overrides"));
             }
         }
     }
-    for shift in shifts(it, schedule, &single, &what) {
-        // Not in a schedule with layers, as both users are on call.
-        let free = |part: &&mut SchedulePart| {
-            part.turns.is_empty() && part.overrides.last().is_none_or(|last| last.end <= shift.start)
-        };
-        match parts.iter_mut().find(free) {
-            Some(part) => part.overrides.push(shift),
-            None => parts.push(SchedulePart {
-                zone: own_zone.clone(),
-                turns: Vec::new(),
-                rotations: Vec::new(),
-                overrides: vec![shift],
-            }),
-        }
+    add_shifts(&mut parts, shifts(out, schedule, &single, &what));
+    parts.resize_with(parts.len().max(1), Part::default);
+    overrides(out, schedule, &single, &mut parts, &origins, &what);
+    let head = schedule_head(out, schedule, name);
+    let mut names = Vec::new();
+    for (index, part) in parts.into_iter().enumerate() {
+        let name = if index == 0 { head.name.clone() } else { out.free_name(Kind::Schedule, &head.name) };
+        let time_zone = origins.get(index).map_or(own_zone, |origin| &origin.zone).to_owned();
+        out.schedule_part(Schedule { name: name.clone(), time_zone, ..head.clone() }, part);
+        names.push(name);
     }
-    if parts.is_empty() {
-        parts.push(SchedulePart {
-            zone: own_zone,
-            turns: Vec::new(),
-            rotations: Vec::new(),
-            overrides: Vec::new(),
-        });
-    }
-    overrides(it, schedule, &single, &mut parts, &what);
-    let teams = it.teams(&schedule["teams"], &what);
-    let mut found = Vec::new();
-    for (number, part) in parts.into_iter().enumerate() {
-        let own = if number == 0 { name.clone() } else { it.beside(&id(schedule), &name) };
-        it.collected_overrides.extend(part.overrides.into_iter().map(|shift| ImportedOverride {
-            schedule: own.clone(),
-            user: shift.user,
-            start: shift.start.to_iso(),
-            end: shift.end.to_iso(),
-        }));
-        found.push(Schedule {
-            name: own,
-            description: schedule["description"].as_str().filter(|it| !it.is_empty()).map(str::to_owned),
-            time_zone: part.zone,
-            teams: Some(teams.clone()),
-            layers: part.turns,
-        });
-    }
-    let more: Vec<String> = found.iter().skip(1).map(|it| format!("`{}`", it.name)).collect();
+    let more: Vec<String> = names.iter().skip(1).map(|name| format!("`{name}`")).collect();
     if !more.is_empty() {
         let why = "several are on call at once or by different clocks, and a schedule here has one of each";
-        it.skip(&what, &format!("{why}: policies page {} with it", more.join(", ")));
+        out.note(&what, &format!("{why}: policies page {} with it", more.join(", ")));
     }
-    found
+    out.name_schedule(id(schedule), names);
 }
 
 /// The layers of a rotation with their time zones, in one group for each user who is on call at the same time.
@@ -97,15 +63,14 @@ pub(super) fn schedules(it: &mut Translator, schedule: &Value, now: Timestamp) -
 /// # Errors
 /// What layers cannot express.
 fn turns(
-    it: &mut Translator,
+    out: &mut Builder,
     rotation: &Value,
     what: &str,
     own_zone: &str,
-    now: Timestamp,
 ) -> Result<Vec<(String, Vec<Layer>)>, String> {
     let mut found = Vec::new();
     for event in items(&rotation["events"]) {
-        if event["effective_until"].as_str().and_then(Timestamp::parse).is_some_and(|end| end <= now) {
+        if time(&event["effective_until"]).is_some_and(|end| end <= out.now) {
             continue;
         }
         let name = text(&event["name"]);
@@ -118,13 +83,13 @@ fn turns(
                 }
                 return Err(format!("`{name}` has turns of nobody, which layers do not have"));
             }
-            match it.emails.get(text(&member["user_id"])) {
+            match out.emails.get(text(&member["user_id"])) {
                 Some(email) => users.push(email.clone()),
-                None => it.skip(what, &format!("a user of `{name}` who is not there any more")),
+                None => out.note(what, &format!("a user of `{name}` who is not there any more")),
             }
         }
         if users.is_empty() {
-            it.skip(what, &format!("`{name}`, which has no users"));
+            out.note(what, &format!("`{name}`, which has no users"));
             continue;
         }
         let zone = event["start_time"]["time_zone"].as_str().unwrap_or(own_zone);
@@ -139,30 +104,29 @@ fn turns(
 }
 
 /// Adds layers to the first schedule of this time zone in which nobody else is on call at that time.
-fn add_layers(parts: &mut Vec<SchedulePart>, rotation: &str, zone: &str, turns: Vec<Layer>) {
-    let users = turns.iter().flat_map(|it| it.users.clone()).collect();
-    let of = (rotation.to_owned(), users);
-    let free = |part: &&mut SchedulePart| {
-        part.zone.eq_ignore_ascii_case(zone)
-            && !part.turns.iter().any(|known| turns.iter().any(|turns| overlap(turns, known)))
+fn add_layers(
+    parts: &mut Vec<Part>,
+    origins: &mut Vec<Origin>,
+    rotation: String,
+    zone: String,
+    layers: Vec<Layer>,
+) {
+    let is_free = |(part, origin): (&Part, &Origin)| {
+        origin.zone.eq_ignore_ascii_case(&zone)
+            && !part.layers.iter().any(|known| layers.iter().any(|layer| overlap(layer, known)))
     };
-    match parts.iter_mut().find(free) {
-        Some(part) => {
-            part.turns.extend(turns);
-            part.rotations.push(of);
-        }
-        None => parts.push(SchedulePart {
-            zone: zone.to_owned(),
-            turns,
-            rotations: vec![of],
-            overrides: Vec::new(),
-        }),
-    }
+    let index = parts.iter().zip(origins.iter()).position(is_free).unwrap_or_else(|| {
+        parts.push(Part::default());
+        origins.push(Origin { zone, rotations: Vec::new() });
+        parts.len() - 1
+    });
+    origins[index].rotations.push((rotation, layers.iter().flat_map(|layer| layer.users.clone()).collect()));
+    parts[index].layers.extend(layers);
 }
 
 /// Shifts without a rotation, and those of the rotations in `single`, which layers cannot express. Overrides are
-/// included.
-fn shifts(it: &mut Translator, schedule: &Value, single: &BTreeSet<String>, what: &str) -> Vec<Shift> {
+/// included. The year is requested in spans, so a shift that crosses a border comes twice.
+fn shifts(out: &mut Builder, schedule: &Value, single: &BTreeSet<String>, what: &str) -> Vec<Shift> {
     let mut found: Vec<Shift> = Vec::new();
     let mut gone = false;
     for shift in items(&schedule["final_schedule"]["computed_shift_assignments"]) {
@@ -175,27 +139,25 @@ fn shifts(it: &mut Translator, schedule: &Value, single: &BTreeSet<String>, what
         if !wanted || text(&shift["member"]["type"]) == "empty_member" {
             continue;
         }
-        let at = |name: &str| Timestamp::parse(text(&shift[name]));
-        match (it.emails.get(text(&shift["member"]["user_id"])), at("start_time"), at("end_time")) {
+        let at = |name: &str| time(&shift[name]);
+        match (out.emails.get(text(&shift["member"]["user_id"])), at("start_time"), at("end_time")) {
             (Some(user), Some(start), Some(end)) => found.push(Shift { start, end, user: user.clone() }),
             _ => gone = true,
         }
     }
     if gone {
-        it.skip(what, "shifts of a user who is not there any more");
+        out.note(what, "shifts of a user who is not there any more");
     }
-    // The year is requested in spans, and a shift that crosses a border is in both.
-    found.sort();
-    found.dedup();
     found
 }
 
 /// Adds each override to the schedule that has the replaced user.
 fn overrides(
-    it: &mut Translator,
+    out: &mut Builder,
     schedule: &Value,
     single: &BTreeSet<String>,
-    parts: &mut [SchedulePart],
+    parts: &mut [Part],
+    origins: &[Origin],
     what: &str,
 ) {
     for given in items(&schedule["overrides"]) {
@@ -203,36 +165,37 @@ fn overrides(
         if rotation.is_empty() || single.contains(rotation) {
             continue;
         }
-        let replaced = it.emails.get(text(&given["overridden_member"]["user_id"]));
-        let has = |part: &SchedulePart, user: Option<&String>| {
-            part.rotations
+        let replaced = out.emails.get(text(&given["overridden_member"]["user_id"]));
+        let has = |origin: &Origin, user: Option<&String>| {
+            origin
+                .rotations
                 .iter()
                 .any(|(of, users)| of == rotation && user.is_none_or(|user| users.contains(user)))
         };
-        let part = parts.iter().position(|part| replaced.is_some() && has(part, replaced));
-        let part = part.or_else(|| parts.iter().position(|part| has(part, None)));
-        let at = |name: &str| Timestamp::parse(text(&given[name]));
-        let user = it.emails.get(text(&given["overriding_member"]["user_id"])).cloned();
+        let part = origins.iter().position(|origin| replaced.is_some() && has(origin, replaced));
+        let part = part.or_else(|| origins.iter().position(|origin| has(origin, None)));
+        let at = |name: &str| time(&given[name]);
+        let user = out.emails.get(text(&given["overriding_member"]["user_id"])).cloned();
         match (part.and_then(|part| parts.get_mut(part)), user, at("start_time"), at("end_time")) {
             (Some(part), Some(user), Some(start), Some(end)) => {
                 part.overrides.push(Shift { start, end, user })
             }
             (Some(_), None, ..) => {
-                it.skip(what, "an override by which nobody, or nobody who is there, is on call")
+                out.note(what, "an override by which nobody, or nobody who is there, is on call")
             }
-            _ => it.skip(what, "an override of a rotation that is over"),
+            _ => out.note(what, "an override of a rotation that is over"),
         }
     }
 }
 
 /// Who PagerDuty says is on call, in a schedule of either kind.
-pub(super) fn rendered(it: &Translator, schedule: &Value) -> Option<Vec<Shift>> {
+pub(super) fn rendered(out: &Builder, schedule: &Value) -> Option<Vec<Shift>> {
     let (layered, other) = (
         &schedule["final_schedule"]["rendered_schedule_entries"],
         &schedule["final_schedule"]["computed_shift_assignments"],
     );
     let shift = |start, end, user: &Value| {
-        Shift::of(start, end, it.emails.get(user.as_str()?).map_or(text(user), String::as_str))
+        Shift::of(start, end, out.emails.get(user.as_str()?).map_or(text(user), String::as_str))
     };
     let shifts = items(layered).filter_map(|it| shift(&it["start"], &it["end"], &it["user"]["id"]));
     let shifts = shifts.chain(

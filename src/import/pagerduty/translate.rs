@@ -1,94 +1,67 @@
 //! Translates an account to configuration, and lists what cannot be translated.
+//!
+//! Users, policies and services have the same shape here, so they are added as they are, without the builder's repairs.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::iter;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use pd_base::address;
+use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
 use pd_wire::configuration::{
-    Configuration, ContactMethod, DurationValue, Layer, Level, Member, NotificationRule, Policy, Restriction,
-    Schedule, Target, Team, User,
+    ContactMethod, DurationValue, Layer, Level, Member, NotificationRule, Policy, Restriction, Schedule,
+    Team, User,
 };
 use serde_json::{Value, json};
 
-use super::{Account, DAYS, id, items, services, shifts, text};
+use super::{Account, Names, day_name, schedule_head, schedule_name, services, shifts, team_names};
+use crate::builder::{Builder, TARGETS_MAX};
+use crate::json::{id, items, number, text, time, verbatim};
+use crate::layers::Part;
 use crate::{ImportedOverride, SourceSchedule, TranslatedAccount};
 
-/// Maximum number of targets of a level.
-const TARGETS_MAX: usize = 10;
 /// Roles in a team.
 const ROLES: [&str; 3] = ["manager", "responder", "observer"];
 
-/// Names by id, and what the translation collects.
-pub(super) struct Translator {
-    pub(super) emails: BTreeMap<String, String>,
-    pub(super) teams: BTreeMap<String, String>,
-    pub(super) schedules: BTreeMap<String, String>,
-    pub(super) policies: BTreeMap<String, String>,
-    pub(super) services: BTreeMap<String, String>,
-    /// Names of the further schedules that one became, by its id.
-    beside: BTreeMap<String, Vec<String>>,
-    /// Alert grouping settings by the id of a service.
-    pub(super) grouping: BTreeMap<String, Value>,
-    pub(super) collected_overrides: Vec<ImportedOverride>,
-    pub(super) skipped: Vec<String>,
-}
-
 /// Translates an account; skips what ended before `now`.
 pub fn translate(account: &Account, now: Timestamp) -> TranslatedAccount {
-    let mut left_out = Vec::new();
+    let mut out = Builder::new(now);
     for list in &account.truncated {
-        left_out.push(format!("{list}: the API gives the first 10,000 only"));
+        out.note(list, "the API gives the first 10,000 only");
     }
     for (list, why) in &account.refused {
-        left_out.push(format!("{list}: the API refused them: {why}"));
+        out.note(list, &format!("the API refused them: {why}"));
     }
-    let schedules: Vec<Value> = account
-        .schedules
-        .iter()
-        .chain(&account.shift_based)
-        .chain(&missing_schedules(account))
-        .cloned()
-        .collect();
-    let mut it = Translator {
-        emails: account.users.iter().map(|user| (id(user), text(&user["email"]).to_owned())).collect(),
-        teams: names(&account.teams, "team", &mut left_out),
-        schedules: names(&schedules, "schedule", &mut left_out),
-        policies: names(&account.policies, "escalation policy", &mut left_out),
-        services: names(&account.services, "service", &mut left_out),
-        beside: BTreeMap::new(),
-        grouping: services::grouping_settings(&account.grouping, &mut left_out),
-        collected_overrides: Vec::new(),
-        skipped: left_out,
-    };
-    let users = account.users.iter().map(|user| it.user(user)).collect();
-    let teams = account.teams.iter().map(|team| it.team(team)).collect();
-    let mut schedules: Vec<Schedule> =
-        account.schedules.iter().map(|schedule| it.schedule(schedule, now)).collect();
-    for schedule in &account.shift_based {
-        schedules.extend(shifts::schedules(&mut it, schedule, now));
+    let (known, missing) = (account.schedules.iter().chain(&account.shift_based), missing_schedules(account));
+    let teams = names(&mut out, Kind::Team, "team", &account.teams);
+    for (id, name) in names(&mut out, Kind::Schedule, "schedule", known.clone().chain(&missing)) {
+        out.name_schedule(id, vec![name]);
     }
-    schedules.extend(missing_schedules(account).iter().map(|schedule| it.empty_schedule(schedule)));
-    let configuration = Configuration {
-        users: Some(users),
-        teams: Some(teams),
-        schedules: Some(schedules),
-        escalation_policies: Some(account.policies.iter().filter_map(|policy| it.policy(policy)).collect()),
-        services: Some(account.services.iter().filter_map(|service| it.service(service)).collect()),
-        maintenance_windows: Some(account.windows.iter().filter_map(|window| it.window(window)).collect()),
-        ..Configuration::default()
-    };
-    let mut overrides = it.overrides(account);
-    overrides.append(&mut it.collected_overrides);
-    let schedules = account.schedules.iter().chain(&account.shift_based).filter_map(|schedule| {
-        let name = it.schedules.get(&id(schedule))?;
-        let names =
-            iter::once(name).chain(it.beside.get(&id(schedule)).into_iter().flatten()).cloned().collect();
-        Some(SourceSchedule { names, shifts: shifts::rendered(&it, schedule)?, caveats: Vec::new() })
+    let mut policies = names(&mut out, Kind::Policy, "escalation policy", &account.policies);
+    let mut service_names = names(&mut out, Kind::Service, "service", &account.services);
+    let grouping = services::grouping_settings(&mut out, &account.grouping);
+
+    // A kind without objects is an empty list in the file, not left out.
+    (out.file.teams, out.file.schedules) = (Some(Vec::new()), Some(Vec::new()));
+    out.file.users = Some(account.users.iter().map(|given| user(&mut out, given)).collect());
+    account.teams.iter().for_each(|given| team(&mut out, given, &teams));
+    account.schedules.iter().for_each(|given| schedule(&mut out, given));
+    account.shift_based.iter().for_each(|given| shifts::schedule(&mut out, given));
+    missing.iter().for_each(|given| empty_schedule(&mut out, given));
+    out.file.escalation_policies =
+        Some(account.policies.iter().filter_map(|given| policy(&mut out, given, &mut policies)).collect());
+    let service = |given| services::service(&mut out, given, &mut service_names, &policies, &grouping);
+    out.file.services = Some(account.services.iter().filter_map(service).collect());
+    let window = |given| services::window(&mut out, given, &service_names);
+    out.file.maintenance_windows = Some(account.windows.iter().filter_map(window).collect());
+    overrides(&mut out, account);
+
+    let compared = known.filter_map(|schedule| {
+        let names = out.schedule_names(&id(schedule)).to_vec();
+        Some(SourceSchedule { names, shifts: shifts::rendered(&out, schedule)?, caveats: Vec::new() })
     });
-    TranslatedAccount { configuration, overrides, schedules: schedules.collect(), skipped: it.skipped }
+    TranslatedAccount { schedules: compared.collect(), ..out.finish() }
 }
 
 /// Schedules that policies name but the API did not return, each once.
@@ -104,25 +77,18 @@ fn missing_schedules(account: &Account) -> Vec<Value> {
         .collect()
 }
 
-/// Unique names by id: configuration files refer to resources by name.
-fn names(list: &[Value], kind: &str, left_out: &mut Vec<String>) -> BTreeMap<String, String> {
-    let mut taken = BTreeSet::new();
-    let mut names = BTreeMap::new();
-    for item in list {
-        let name = text(&item["name"]).trim().to_owned();
-        let mut own = name.clone();
-        let mut number = 2;
-        while !taken.insert(own.to_lowercase()) {
-            own = format!("{name} ({number})");
-            number += 1;
+/// Configuration files refer to objects by name, so each needs one of its own.
+fn names<'a>(out: &mut Builder, kind: Kind, noun: &str, all: impl IntoIterator<Item = &'a Value>) -> Names {
+    let named = |object: &Value| {
+        let wanted = text(&object["name"]).trim();
+        let name = out.free_name(kind, wanted);
+        if name != wanted {
+            let why = format!("there are several of that name; one is called `{name}` here");
+            out.note(&format!("{noun} `{wanted}`"), &why);
         }
-        if own != name {
-            left_out
-                .push(format!("{kind} `{name}`: there are several of that name; one is called `{own}` here"));
-        }
-        names.insert(id(item), own);
-    }
-    names
+        (id(object), name)
+    };
+    all.into_iter().map(named).collect()
 }
 
 /// PagerDuty's minutes may have a fraction; whole seconds are kept.
@@ -131,248 +97,190 @@ fn minutes(value: &Value) -> DurationValue {
     DurationValue::Seconds(seconds.as_secs())
 }
 
-impl Translator {
-    pub(super) fn skip(&mut self, what: &str, why: &str) {
-        self.skipped.push(format!("{what}: {why}"));
-    }
-
-    fn user(&mut self, user: &Value) -> User {
-        let email = text(&user["email"]).to_owned();
-        let what = format!("user `{email}`");
-        let mut called = BTreeMap::new();
-        let mut methods: Vec<ContactMethod> = Vec::new();
-        for method in items(&user["contact_methods"]) {
-            match contact_method(method) {
-                Ok(it) => {
-                    called.insert(id(method), format!("{} {}", it.kind, it.address));
-                    if !methods.iter().any(|known| (&known.kind, &known.address) == (&it.kind, &it.address)) {
-                        methods.push(it);
-                    }
+fn user(out: &mut Builder, user: &Value) -> User {
+    let email = text(&user["email"]).to_owned();
+    let what = format!("user `{email}`");
+    out.emails.insert(id(user), email.clone());
+    let mut called = Names::new();
+    let mut methods: Vec<ContactMethod> = Vec::new();
+    for given in items(&user["contact_methods"]) {
+        match contact_method(given) {
+            Ok(method) => {
+                called.insert(id(given), format!("{} {}", method.kind, method.address));
+                if !methods.iter().any(|known| known.kind == method.kind && known.address == method.address) {
+                    methods.push(method);
                 }
-                Err(why) => self.skip(&what, &why),
             }
+            Err(why) => out.note(&what, &why),
         }
-        let mut rules = Vec::new();
-        for rule in items(&user["notification_rules"]) {
-            let method = text(&rule["contact_method"]["id"]);
-            match called.get(method) {
-                Some(method) => rules.push(NotificationRule {
-                    urgency: text(&rule["urgency"]).to_owned(),
-                    contact_method: method.clone(),
-                    delay: Some(minutes(&rule["start_delay_in_minutes"])),
-                    before: None,
-                    on: None,
+    }
+    let mut rules = Vec::new();
+    for rule in items(&user["notification_rules"]) {
+        match called.get(&id(&rule["contact_method"])) {
+            Some(method) => rules.push(NotificationRule {
+                urgency: text(&rule["urgency"]).to_owned(),
+                contact_method: method.clone(),
+                delay: Some(minutes(&rule["start_delay_in_minutes"])),
+                ..NotificationRule::default()
+            }),
+            None => out.note(&what, "a notification rule whose contact method is not carried over"),
+        }
+    }
+    User {
+        name: text(&user["name"]).to_owned(),
+        role: verbatim(&user["role"]),
+        time_zone: verbatim(&user["time_zone"]),
+        job_title: verbatim(&user["job_title"]),
+        description: verbatim(&user["description"]),
+        color: verbatim(&user["color"]),
+        contact_methods: Some(methods),
+        notification_rules: Some(rules),
+        email,
+    }
+}
+
+fn team(out: &mut Builder, team: &Value, names: &Names) {
+    let name = names.get(&id(team)).cloned().unwrap_or_default();
+    let what = format!("team `{name}`");
+    if team["parent"].is_object() {
+        out.note(&what, "that it is within another team");
+    }
+    let mut members = Vec::new();
+    for member in items(&team["members"]) {
+        let Some(email) = out.emails.get(&id(&member["user"])).cloned() else {
+            out.note(&what, "a member who is not there any more");
+            continue;
+        };
+        let mut role = text(&member["role"]);
+        if !ROLES.contains(&role) {
+            out.note(&what, &format!("the role `{role}` of {email}, who is an observer here"));
+            role = "observer";
+        }
+        members.push(Member { user: email, role: Some(role.to_owned()) });
+    }
+    let description = verbatim(&team["description"]);
+    out.team(id(team), Team { name, description, members: Some(members), test_before_shift: None });
+}
+
+/// An empty schedule, of which only the name is known: it keeps its policies, and their services, valid.
+fn empty_schedule(out: &mut Builder, schedule: &Value) {
+    let name = schedule_name(out, schedule);
+    let why = "the API did not give it; it is made without layers, so nobody is on call by it";
+    out.note(&format!("schedule `{name}`"), why);
+    out.schedule_part(Schedule { name, time_zone: "UTC".to_owned(), ..Schedule::default() }, Part::default());
+}
+
+fn schedule(out: &mut Builder, schedule: &Value) {
+    let (name, now) = (schedule_name(out, schedule), out.now);
+    let mut layers: Vec<Layer> = items(&schedule["schedule_layers"])
+        .filter(|given| time(&given["end"]).is_none_or(|end| end > now))
+        .filter_map(|given| layer(out, given, &name))
+        .collect();
+    // The API lists the highest first.
+    layers.reverse();
+    let head = schedule_head(out, schedule, name);
+    out.schedule_part(head, Part { layers, overrides: Vec::new() });
+}
+
+fn layer(out: &mut Builder, layer: &Value, schedule: &str) -> Option<Layer> {
+    let name = text(&layer["name"]).to_owned();
+    let what = format!("layer `{name}` of schedule `{schedule}`");
+    let mut users = Vec::new();
+    for member in items(&layer["users"]) {
+        match out.emails.get(&id(&member["user"])) {
+            Some(email) => users.push(email.clone()),
+            None => out.note(&what, "a user who is not there any more"),
+        }
+    }
+    if users.is_empty() {
+        out.note(&what, "it has no users");
+        return None;
+    }
+    let restrictions = items(&layer["restrictions"]).map(|hours| Restriction {
+        day: day_name(&hours["start_day_of_week"]).filter(|_| hours["type"] == "weekly_restriction"),
+        start: text(&hours["start_time_of_day"]).to_owned(),
+        duration: DurationValue::Seconds(number(&hours["duration_seconds"])),
+    });
+    Some(Layer {
+        working_days: false,
+        rotation_start: text(&layer["rotation_virtual_start"]).to_owned(),
+        turn: DurationValue::Seconds(number(&layer["rotation_turn_length_seconds"])),
+        start: layer["start"].as_str().map(str::to_owned),
+        end: layer["end"].as_str().map(str::to_owned),
+        restrictions: restrictions.collect(),
+        name,
+        users,
+    })
+}
+
+/// One that is not carried over is removed from `names`.
+fn policy(out: &mut Builder, policy: &Value, names: &mut Names) -> Option<Policy> {
+    let name = names.get(&id(policy)).cloned().unwrap_or_default();
+    let what = format!("escalation policy `{name}`");
+    let levels: Vec<_> =
+        items(&policy["escalation_rules"]).filter_map(|rule| level(out, rule, &what)).collect();
+    if levels.is_empty() {
+        out.note(&what, "it has no level that could be carried over");
+        names.remove(&id(policy));
+        return None;
+    }
+    Some(Policy {
+        description: verbatim(&policy["description"]),
+        num_loops: u8::try_from(number(&policy["num_loops"])).unwrap_or_default(),
+        hand_off_always: policy["on_call_handoff_notifications"] == "always",
+        teams: Some(team_names(out, &policy["teams"], &what)),
+        levels,
+        name,
+    })
+}
+
+fn level(out: &mut Builder, rule: &Value, what: &str) -> Option<Level> {
+    let mut targets = Vec::new();
+    for target in items(&rule["targets"]).map(id) {
+        let users = out.user_targets([target.as_str()]);
+        let found = if users.is_empty() { out.schedule_targets(&target) } else { users };
+        if found.is_empty() {
+            out.note(what, "a target that is not there any more");
+        }
+        targets.extend(found);
+    }
+    for more in targets.split_off(targets.len().min(TARGETS_MAX)) {
+        let named = more.user.or(more.schedule).unwrap_or_default();
+        out.note(what, &format!("`{named}`: a level here has at most {TARGETS_MAX} targets"));
+    }
+    if targets.is_empty() {
+        out.note(what, "a level without targets");
+        return None;
+    }
+    let strategy = &rule["escalation_rule_assignment_strategy"];
+    Some(Level {
+        delay: minutes(&rule["escalation_delay_in_minutes"]),
+        targets,
+        round_robin: strategy["type"] == "round_robin" || strategy == "round_robin",
+        channels: Vec::new(),
+    })
+}
+
+/// Those of schedules with layers, which come before the others.
+fn overrides(out: &mut Builder, account: &Account) {
+    let mut found = Vec::new();
+    for (schedule, overrides) in account.schedules.iter().zip(&account.overrides) {
+        let name = schedule_name(out, schedule);
+        for given in overrides {
+            match out.emails.get(&id(&given["user"])) {
+                Some(email) => found.push(ImportedOverride {
+                    schedule: name.clone(),
+                    user: email.clone(),
+                    start: text(&given["start"]).to_owned(),
+                    end: text(&given["end"]).to_owned(),
                 }),
-                None => self.skip(&what, "a notification rule whose contact method is not carried over"),
-            }
-        }
-        let some = |name: &str| user[name].as_str().filter(|it| !it.is_empty()).map(str::to_owned);
-        User {
-            name: text(&user["name"]).to_owned(),
-            role: some("role"),
-            time_zone: some("time_zone"),
-            job_title: some("job_title"),
-            description: some("description"),
-            color: some("color"),
-            contact_methods: Some(methods),
-            notification_rules: Some(rules),
-            email,
-        }
-    }
-
-    fn team(&mut self, team: &Value) -> Team {
-        let name = self.teams.get(&id(team)).cloned().unwrap_or_default();
-        let what = format!("team `{name}`");
-        if team["parent"].is_object() {
-            self.skip(&what, "that it is within another team");
-        }
-        let mut members: Vec<Member> = Vec::new();
-        for member in items(&team["members"]) {
-            let Some(email) = self.emails.get(text(&member["user"]["id"])).cloned() else {
-                self.skip(&what, "a member who is not there any more");
-                continue;
-            };
-            let role = text(&member["role"]);
-            if !ROLES.contains(&role) {
-                self.skip(&what, &format!("the role `{role}` of {email}, who is an observer here"));
-            }
-            let role = if ROLES.contains(&role) { role } else { "observer" };
-            members.push(Member { user: email, role: Some(role.to_owned()) });
-        }
-        Team {
-            description: team["description"].as_str().filter(|it| !it.is_empty()).map(str::to_owned),
-            members: Some(members),
-            name,
-            test_before_shift: None,
-        }
-    }
-
-    /// The names of the teams that something belongs to.
-    pub(super) fn teams(&mut self, teams: &Value, what: &str) -> Vec<String> {
-        let mut names = Vec::new();
-        for team in items(teams) {
-            match self.teams.get(text(&team["id"])) {
-                Some(name) => names.push(name.clone()),
-                None => self.skip(what, "a team that is not carried over"),
-            }
-        }
-        names
-    }
-
-    /// A unique name for a further schedule that the one with this id becomes.
-    pub(super) fn beside(&mut self, id: &str, name: &str) -> String {
-        let taken: BTreeSet<String> = self
-            .schedules
-            .values()
-            .chain(self.beside.values().flatten())
-            .map(|it| it.to_lowercase())
-            .collect();
-        let mut number = 2;
-        let mut own = format!("{name} ({number})");
-        while taken.contains(&own.to_lowercase()) {
-            number += 1;
-            own = format!("{name} ({number})");
-        }
-        self.beside.entry(id.to_owned()).or_default().push(own.clone());
-        own
-    }
-
-    /// An empty schedule, of which only the name is known: it keeps its policies, and their services, valid.
-    fn empty_schedule(&mut self, schedule: &Value) -> Schedule {
-        let name = self.schedules.get(&id(schedule)).cloned().unwrap_or_default();
-        let why = "the API did not give it; it is made without layers, so nobody is on call by it";
-        self.skip(&format!("schedule `{name}`"), why);
-        Schedule { name, time_zone: "UTC".to_owned(), ..Schedule::default() }
-    }
-
-    fn schedule(&mut self, schedule: &Value, now: Timestamp) -> Schedule {
-        let name = self.schedules.get(&id(schedule)).cloned().unwrap_or_default();
-        let mut layers: Vec<Layer> = items(&schedule["schedule_layers"])
-            .filter(|layer| layer["end"].as_str().and_then(Timestamp::parse).is_none_or(|end| end > now))
-            .filter_map(|layer| self.layer(layer, &name))
-            .collect();
-        // The API lists the highest first.
-        layers.reverse();
-        Schedule {
-            description: schedule["description"].as_str().filter(|it| !it.is_empty()).map(str::to_owned),
-            time_zone: text(&schedule["time_zone"]).to_owned(),
-            teams: Some(self.teams(&schedule["teams"], &format!("schedule `{name}`"))),
-            layers,
-            name,
-        }
-    }
-
-    fn layer(&mut self, layer: &Value, schedule: &str) -> Option<Layer> {
-        let name = text(&layer["name"]).to_owned();
-        let what = format!("layer `{name}` of schedule `{schedule}`");
-        let mut users = Vec::new();
-        for member in items(&layer["users"]) {
-            match self.emails.get(text(&member["user"]["id"])) {
-                Some(email) => users.push(email.clone()),
-                None => self.skip(&what, "a user who is not there any more"),
-            }
-        }
-        if users.is_empty() {
-            self.skip(&what, "it has no users");
-            return None;
-        }
-        let restrictions = items(&layer["restrictions"]).map(|it| {
-            let day = it["start_day_of_week"].as_u64().filter(|_| text(&it["type"]) == "weekly_restriction");
-            let day = day.and_then(|day| DAYS.get(usize::try_from(day).ok()?.checked_sub(1)?));
-            Restriction {
-                day: day.map(|day| (*day).to_owned()),
-                start: text(&it["start_time_of_day"]).to_owned(),
-                duration: DurationValue::Seconds(it["duration_seconds"].as_u64().unwrap_or_default()),
-            }
-        });
-        Some(Layer {
-            working_days: false,
-            rotation_start: text(&layer["rotation_virtual_start"]).to_owned(),
-            turn: DurationValue::Seconds(layer["rotation_turn_length_seconds"].as_u64().unwrap_or_default()),
-            start: layer["start"].as_str().map(str::to_owned),
-            end: layer["end"].as_str().map(str::to_owned),
-            restrictions: restrictions.collect(),
-            name,
-            users,
-        })
-    }
-
-    fn policy(&mut self, policy: &Value) -> Option<Policy> {
-        let name = self.policies.get(&id(policy)).cloned().unwrap_or_default();
-        let what = format!("escalation policy `{name}`");
-        let mut levels = Vec::new();
-        for rule in items(&policy["escalation_rules"]) {
-            let mut targets = Vec::new();
-            for target in items(&rule["targets"]) {
-                let key = text(&target["id"]);
-                match (self.emails.get(key), self.schedules.get(key)) {
-                    (Some(email), _) => targets.push(Target { user: Some(email.clone()), schedule: None }),
-                    (_, Some(name)) => {
-                        let all = iter::once(name).chain(self.beside.get(key).into_iter().flatten());
-                        targets.extend(all.map(|it| Target { user: None, schedule: Some(it.clone()) }));
-                    }
-                    (None, None) => self.skip(&what, "a target that is not there any more"),
-                }
-            }
-            for more in targets.split_off(targets.len().min(TARGETS_MAX)) {
-                let named = more.user.or(more.schedule).unwrap_or_default();
-                self.skip(&what, &format!("`{named}`: a level here has at most {TARGETS_MAX} targets"));
-            }
-            if targets.is_empty() {
-                self.skip(&what, "a level without targets");
-                continue;
-            }
-            let strategy = &rule["escalation_rule_assignment_strategy"];
-            let strategy = strategy["type"].as_str().or(strategy.as_str());
-            levels.push(Level {
-                delay: minutes(&rule["escalation_delay_in_minutes"]),
-                targets,
-                round_robin: strategy == Some("round_robin"),
-                channels: Vec::new(),
-            });
-        }
-        if levels.is_empty() {
-            self.skip(&what, "it has no level that could be carried over");
-            self.policies.remove(&id(policy));
-            return None;
-        }
-        Some(Policy {
-            description: policy["description"].as_str().filter(|it| !it.is_empty()).map(str::to_owned),
-            num_loops: policy["num_loops"].as_u64().and_then(|n| u8::try_from(n).ok()).unwrap_or_default(),
-            hand_off_always: text(&policy["on_call_handoff_notifications"]) == "always",
-            teams: Some(self.teams(&policy["teams"], &what)),
-            levels,
-            name,
-        })
-    }
-
-    fn overrides(&mut self, account: &Account) -> Vec<ImportedOverride> {
-        let mut covers = Vec::new();
-        for (schedule, overrides) in account.schedules.iter().zip(&account.overrides) {
-            let name = self.schedules.get(&id(schedule)).cloned().unwrap_or_default();
-            for it in overrides {
-                match self.emails.get(text(&it["user"]["id"])) {
-                    Some(email) => covers.push(ImportedOverride {
-                        schedule: name.clone(),
-                        user: email.clone(),
-                        start: text(&it["start"]).to_owned(),
-                        end: text(&it["end"]).to_owned(),
-                    }),
-                    None => self
-                        .skip(&format!("an override of schedule `{name}`"), "its user is not there any more"),
+                None => {
+                    out.note(&format!("an override of schedule `{name}`"), "its user is not there any more")
                 }
             }
         }
-        covers
     }
-
-    fn service(&mut self, service: &Value) -> Option<pd_wire::configuration::Service> {
-        services::service(self, service)
-    }
-
-    fn window(&mut self, window: &Value) -> Option<pd_wire::configuration::Window> {
-        services::window(self, window)
-    }
+    out.overrides.splice(..0, found);
 }
 
 fn contact_method(method: &Value) -> Result<ContactMethod, String> {

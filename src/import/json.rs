@@ -1,0 +1,46 @@
+//! Reads the JSON of all sources. A field that is missing or of another type is empty: an import takes what it can.
+
+use pd_base::time::Timestamp;
+use serde_json::Value;
+
+pub(crate) fn time(value: &Value) -> Option<Timestamp> {
+    Timestamp::parse(value.as_str()?)
+}
+
+pub(crate) fn number(value: &Value) -> u64 {
+    value.as_u64().unwrap_or_default()
+}
+
+/// A number above zero: the sources write 0 for what is switched off.
+pub(crate) fn positive(value: &Value) -> Option<u64> {
+    value.as_u64().filter(|number| *number > 0)
+}
+
+/// A text that is not blank, without the spaces around it.
+pub(crate) fn given(value: &Value) -> Option<String> {
+    Some(text(value).trim().to_owned()).filter(|it| !it.is_empty())
+}
+
+/// A text that is not empty, as it is written.
+pub(crate) fn verbatim(value: &Value) -> Option<String> {
+    value.as_str().filter(|text| !text.is_empty()).map(str::to_owned)
+}
+
+/// A text in the condition of an event rule.
+pub(crate) fn literal(text: &str) -> String {
+    Value::from(text).to_string()
+}
+
+/// A text; empty if it is none.
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(crate) fn id(value: &Value) -> String {
+    text(&value["id"]).to_owned()
+}
+
+/// The items of a list; none if it is none.
+pub(crate) fn items(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
+}
