@@ -3,7 +3,6 @@
 
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
-use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
 use super::json::{form, parse_any};
@@ -51,11 +50,6 @@ const BODIES: [(&str, [&str; 2], &str); 13] = [
     ("google-cloud", ["open", "closed"], "0.abc|warning|api|Latency of api is above 2 s|1"),
     ("pingdom", ["DOWN", "UP"], "31|critical|shop.example.org|Shop is down: Timeout|1"),
 ];
-
-/// The same cases in each run; `PROPTEST_CASES` adds more.
-pub(crate) fn seeded() -> ProptestConfig {
-    ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() }
-}
 
 pub(super) fn file(path: &str) -> Option<String> {
     std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).ok()
@@ -187,7 +181,6 @@ fn only_hosts_of_sns_are_amazons() {
 }
 
 proptest! {
-    #![proptest_config(seeded())]
     #[test]
     fn fuzz_bodies(
         (name, ..) in select(BODIES.to_vec()),

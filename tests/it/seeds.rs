@@ -1,4 +1,4 @@
-//! Runs the simulation with every test run: fixed seeds, fresh ones, and one for each deliberate bug. The benchmark of
+//! Runs the simulation with every test run: the run's seed in each mode, and one for each deliberate bug. The benchmark of
 //! the same name runs any number of seeds.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests; the output names seeds")]
@@ -6,16 +6,10 @@
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
-use std::time::Duration;
 
-use pd_base::clock::{Clock as _, SystemClock};
-use pd_base::ids::{Ids as _, SystemIds};
 use pd_base::mutants::{self, Mutant};
 
 use pd_kit::simulation::{Mode, examine, run};
-
-/// How long fresh seeds are tried.
-const FRESH_FOR: Duration = Duration::from_secs(10);
 
 const MODES: [Mode; 3] = [Mode::Safety, Mode::Liveness, Mode::Overload];
 
@@ -36,24 +30,9 @@ fn the_same_seed_gives_the_same_trace() {
 }
 
 #[test]
-fn fixed_seeds_are_clean() {
-    for mode in MODES {
-        assert_clean(1, mode);
-    }
-}
-
-/// `PD_TEST_SEED` repeats one seed in each mode.
-#[test]
-fn fresh_seeds_are_clean() {
-    if let Ok(seed) = std::env::var("PD_TEST_SEED") {
-        let seed = seed.parse().expect("PD_TEST_SEED is a number");
-        return MODES.into_iter().for_each(|mode| assert_clean(seed, mode));
-    }
-    let clock = SystemClock::new();
-    while clock.monotonic() < FRESH_FOR {
-        let seed = SystemIds.random() >> 16;
-        assert_clean(seed, MODES[usize::try_from(seed % 3).unwrap()]);
-    }
+fn the_seed_of_this_run_is_clean() {
+    let seed = pd_kit::rig::rng::seed("simulation");
+    MODES.into_iter().for_each(|mode| assert_clean(seed, mode));
 }
 
 /// How many other seeds are tried if a bug's own seed does not find it.

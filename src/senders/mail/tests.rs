@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::*;
-use crate::tests::{file, seeded, translator};
+use crate::tests::{file, translator};
 
 fn collect(raw: &[u8], piece: usize) -> Vec<u8> {
     let mut kept = Collector::default();
@@ -170,7 +170,6 @@ const PIECES: [&str; 22] = [
 ];
 
 proptest! {
-    #![proptest_config(seeded())]
     #[test]
     fn fuzz_mails(
         pieces in prop::collection::vec(prop_oneof![

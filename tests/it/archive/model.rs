@@ -112,7 +112,7 @@ proptest! {
 fn cassandra_answers_as_the_model() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let Some(cluster) = runtime.block_on(cassandra::store()) else { return };
-    let config = ProptestConfig { cases: 5, failure_persistence: None, ..ProptestConfig::default() };
+    let config = ProptestConfig { cases: 5, source_file: Some(file!()), ..ProptestConfig::default() };
     let mut runner = proptest::test_runner::TestRunner::new(config);
     let played = runner.run(&vec(step(), 1..15), |steps| {
         let shelf = cassandra::namespace();

@@ -363,7 +363,7 @@ fn run(paused: bool, work: impl Future<Output = ()>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
     #[test]
     fn memory_does_what_the_model_does(steps in steps()) {
@@ -377,7 +377,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
 
     #[test]
     fn sqlite_does_what_the_model_does(steps in steps()) {
@@ -393,7 +393,8 @@ fn cassandra_does_what_the_model_does() {
     let Some(cluster) = runtime.block_on(cassandra::store()) else { return };
     let config = ProptestConfig {
         cases: 3,
-        failure_persistence: None,
+
+        source_file: Some(file!()),
         max_shrink_iters: 8,
         ..ProptestConfig::default()
     };

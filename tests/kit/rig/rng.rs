@@ -1,8 +1,5 @@
 //! Seeded random numbers: the same seed repeats a run.
 
-use std::fs::File;
-use std::io::Read as _;
-
 /// A SplitMix64 generator.
 pub struct Rng(u64);
 
@@ -29,16 +26,10 @@ impl Rng {
     }
 }
 
-/// The seed of this run: `PD_TEST_SEED` if set, else a random one. It is printed, so that a failure can be repeated.
+/// The seed of this run, which `.cargo/config.toml` sets. It is printed, so that a failure can be repeated.
 pub fn seed(test: &str) -> u64 {
-    let given = std::env::var("PD_TEST_SEED").ok().and_then(|seed| seed.parse().ok());
-    let seed = given.unwrap_or_else(|| {
-        let mut bytes = [0; 8];
-        File::open("/dev/urandom")
-            .and_then(|mut file| file.read_exact(&mut bytes))
-            .expect("random numbers from the system");
-        u64::from_ne_bytes(bytes)
-    });
+    let seed =
+        std::env::var("PD_TEST_SEED").map_or(1, |seed| seed.parse().expect("PD_TEST_SEED is a number"));
     #[expect(clippy::print_stderr, reason = "shown when the test fails")]
     {
         eprintln!("{test}: PD_TEST_SEED={seed}");

@@ -74,7 +74,6 @@ mod tests {
     }
 
     proptest::proptest! {
-        #![proptest_config(crate::tests::seeded())]
         #[test]
         fn fuzz_queries(query in r#"(status|tag|AND|[:=" ]|\PC){0,60}"#) {
             assert!(parse(&query).unwrap_or_default().len() <= TERMS_MAX);

@@ -67,7 +67,6 @@ mod tests {
     }
 
     proptest::proptest! {
-        #![proptest_config(crate::tests::seeded())]
         #[test]
         fn fuzz_ends_of_mails(text in "(\r\n|[\r\n.a]){0,30}", piece in 1usize..9) {
             let whole = read(&text, 100);
