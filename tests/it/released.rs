@@ -8,13 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use pd_kit::rig::http::Connection;
-use pd_kit::rig::power::compile;
 use pd_kit::rig::{Context, Rig};
 
 /// Intended differences from the release: the route with `*` for ids, the path in the response with `*` for list items,
@@ -127,13 +125,6 @@ impl Release {
     }
 }
 
-/// The shim that freezes the clock, compiled once per run.
-fn frozen_clock_shim() -> &'static Path {
-    static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    let flags = ["-shared", "-fPIC", "-fvisibility=hidden"];
-    BUILT.get_or_init(|| compile("clock.c", "libclock.so", &flags))
-}
-
 /// An installation with the data of the release, on the day on which they were made.
 fn installation(of: &Release) -> Rig {
     let mut rig = Rig::prepare(CONFIG);
@@ -154,8 +145,7 @@ fn installation(of: &Release) -> Rig {
     let said = |name: &str| context[name].as_str().unwrap().to_owned();
     let (token, routing_key) = (said("token"), said("routing_key"));
     rig.use_credentials_of(&Context { address: String::new(), token, routing_key });
-    rig.set_env("LD_PRELOAD", frozen_clock_shim().to_str().unwrap());
-    rig.set_env("CLOCK_AT", &of.text("at"));
+    rig.stop_clock_at(&of.text("at"));
     // Some users are paged on the console.
     rig.use_terminal();
     rig

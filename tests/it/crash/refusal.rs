@@ -40,19 +40,6 @@ impl Fixture {
         Load::start(&context.address, &context.routing_key, name, SENDERS, PAUSE)
     }
 
-    /// Waits until the server is idle, so that no sync is in progress.
-    fn wait_until_idle(&self) {
-        let commits = || {
-            let metrics = String::from_utf8(self.rig.get("/metrics").body).unwrap();
-            metrics.lines().find(|line| line.starts_with("pd_store_commits")).unwrap().to_owned()
-        };
-        self.rig.wait_until("the server rests", LIMIT, || {
-            let before = commits();
-            std::thread::sleep(Duration::from_millis(700));
-            before == commits()
-        });
-    }
-
     fn status(&self) -> Value {
         self.rig.rest("GET", "/status", None)["status"].clone()
     }
@@ -82,7 +69,7 @@ fn a_disk_that_turns_read_only_refuses_shows_and_recovers() {
         assert_eq!(world.trigger(&mut sent, &format!("before-{number}")).status, 202);
     }
     world.check_promises(&sent);
-    world.wait_until_idle();
+    world.rig.wait_until_idle();
     let process = world.status()["process"].clone();
 
     switch.read_only();
@@ -195,7 +182,7 @@ fn the_archive_outlives_a_read_only_disk() {
     world.rig.ok(&["resolve", "kept"]);
     let resolved = || world.status()["incidents"]["resolved"].clone();
     world.rig.wait_until("it is resolved", LIMIT, || resolved() == 1);
-    world.wait_until_idle();
+    world.rig.wait_until_idle();
     let process = world.status()["process"].clone();
     switch.read_only();
     assert_eq!(resolved(), 1, "archived before it was due");

@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 
 /// How long something immediate may take on a busy machine.
 pub(super) const SOON: Duration = Duration::from_secs(40);
+/// For receivers that answer: it is never reached.
+pub(super) const TIMEOUT: &str = "20s";
 
 pub(super) struct Fixture {
     pub(super) rig: Rig,
@@ -28,12 +30,24 @@ impl Fixture {
         world
     }
 
+    /// Starts a server whose clock can be put forward. It waits for a receiver as long as `timeout` says.
+    pub(super) fn start_with_clock(timeout: &str) -> Self {
+        let mut world = Self::with_timeout(timeout, "");
+        world.rig.control_clock();
+        world.rig.up();
+        world
+    }
+
     /// Prepares a server with more configuration, without starting it.
     pub(super) fn prepare(more: &str) -> Self {
+        Self::with_timeout(TIMEOUT, more)
+    }
+
+    fn with_timeout(timeout: &str, more: &str) -> Self {
         let (mail, hook) = (smtp::Server::start(), http::Server::start());
         let config = format!(
-            "[deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd@example.com\"\ntimeout = \"3s\"\n\
-             [deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"3s\"\n{more}",
+            "[deliver.email]\nrelays = [\"smtp://{}\"]\nfrom = \"pd@example.com\"\ntimeout = \"{timeout}\"\n\
+             [deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"{timeout}\"\n{more}",
             mail.address()
         );
         Self { rig: Rig::prepare(&config), mail, webhook: hook }

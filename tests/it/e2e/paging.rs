@@ -11,20 +11,32 @@ use pd_kit::rig::http::Connection;
 use pd_pipeline::keyring::links::LinkGrant;
 use sha2::Sha256;
 
-use super::fixture::{ContactMethod, Fixture, SOON};
+use super::fixture::{ContactMethod, Fixture, SOON, TIMEOUT};
 
 /// An escalation delay in minutes: 3 s, for which a test can wait.
 const SHORT_DELAY_MINUTES: f64 = 0.05;
-/// After this time beyond the delay, no further message is expected.
-const QUIET_TIME: Duration = Duration::from_secs(6);
+/// One that passes only when a test puts the clock forward by [`LONG_DELAY`].
+const LONG_DELAY_MINUTES: f64 = 5.0;
+const LONG_DELAY: Duration = Duration::from_secs(5 * 60);
+
+/// Lets the long delay pass, and waits for the page of a second incident: all that was due comes before it.
+fn pass_long_delay(world: &Fixture) {
+    let then = SystemClock::new().now().plus(LONG_DELAY).whole_second();
+    world.rig.advance_clock(LONG_DELAY);
+    world.trigger("later");
+    world.rig.wait_until("there is a second incident", SOON, || world.rig.get("/incidents/2").status == 200);
+    world.wait_for_log("2", &["Notified ann-smith by email"]);
+    let later = world.rig.get("/incidents/2").json();
+    assert!(Timestamp::parse(later["incident"]["created_at"].as_str().unwrap()) >= Some(then), "{later}");
+}
 
 #[test]
 fn the_second_level_is_paged_after_its_delay_and_nobody_after_an_ack() {
-    let world = Fixture::start();
+    let world = Fixture::start_with_clock(TIMEOUT);
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
     let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
     let eve = world.create_user("eve", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, SHORT_DELAY_MINUTES), (&bob, 0.25), (&eve, 0.25)]);
+    world.set_levels(&[(&ann, SHORT_DELAY_MINUTES), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
     world.trigger("db1");
 
     let hook = &world.webhook.wait_for(1, SOON)[0];
@@ -58,25 +70,35 @@ fn the_second_level_is_paged_after_its_delay_and_nobody_after_an_ack() {
     assert!(delay >= Duration::from_secs(2), "timelines are in whole seconds: {delay:?}");
 
     world.rig.ok(&["ack", "1"]);
-    std::thread::sleep(Duration::from_secs(15) + QUIET_TIME);
-    assert_eq!(world.mail_recipients(), ["ann-smith@example.com", "bob@example.com"]);
+    // The second incident stays at its first level.
+    world.set_levels(&[(&ann, 60.0), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
+    pass_long_delay(&world);
+    assert_eq!(
+        world.mail_recipients(),
+        ["ann-smith@example.com", "bob@example.com", "ann-smith@example.com"]
+    );
+    assert!(!world.rig.ok(&["log", "1", "-o", "json"]).contains("Level 3"));
     world.wait_for_log("1", &["Acknowledged by "]);
-    assert_eq!(world.webhook.requests().len(), 1);
+    let hooks = world.webhook.wait_for(2, SOON);
+    let titles: Vec<_> = hooks.iter().map(|hook| hook.json()["event"]["data"]["title"].take()).collect();
+    assert_eq!(titles, ["disk of db1 is full", "disk of later is full"]);
 }
 
 #[test]
 fn an_ack_before_the_delay_stops_the_escalation() {
-    let world = Fixture::start();
+    let world = Fixture::start_with_clock(TIMEOUT);
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
     let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, SHORT_DELAY_MINUTES * 3.0), (&bob, 1.0)]);
+    world.set_levels(&[(&ann, LONG_DELAY_MINUTES), (&bob, 1.0)]);
     world.trigger("db1");
     world.mail.wait_for(1, SOON);
+    world.wait_for_log("1", &["Notified ann-smith by email"]);
     world.rig.ok(&["ack", "db1"]);
     let acknowledged = world.rig.ok(&["list", "--status", "acknowledged"]);
     assert!(acknowledged.contains("disk of db1 is full"), "{acknowledged}");
-    std::thread::sleep(Duration::from_secs(9) + QUIET_TIME);
-    assert_eq!(world.mail_recipients(), ["ann-smith@example.com"]);
+    pass_long_delay(&world);
+    assert_eq!(world.mail_recipients(), ["ann-smith@example.com"; 2], "one for each incident");
+    assert!(!world.rig.ok(&["log", "1", "-o", "json"]).contains("Level 2"));
 }
 
 #[test]
@@ -107,7 +129,7 @@ fn a_level_that_reaches_nobody_is_left_at_once() {
 
 #[test]
 fn a_mail_whose_fate_is_unknown_is_not_repeated_and_the_next_way_goes_at_once() {
-    let world = Fixture::start();
+    let world = Fixture::start_with_clock("3s");
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(30)]);
     let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
     world.set_levels(&[(&ann, 60.0), (&bob, 60.0)]);
@@ -120,7 +142,7 @@ fn a_mail_whose_fate_is_unknown_is_not_repeated_and_the_next_way_goes_at_once() 
     );
     // She was reached, so nobody else is paged; and the mail server gets nothing again once it works.
     world.mail.accept_all();
-    std::thread::sleep(QUIET_TIME);
+    world.rig.advance_clock(LONG_DELAY);
     assert_eq!(world.mail_recipients(), ["ann-smith@example.com"]);
 
     // Without another contact method, the incident escalates at once.
@@ -184,13 +206,10 @@ fn a_relay_that_refuses_us_is_found_by_doctor_and_opens_an_incident_that_says_wh
     world.trigger("db1");
     let cure = "have the relay accept mail from this machine";
     let mut told = String::new();
-    for _ in 0..200 {
+    pd_kit::rig::poll(SOON, || {
         told = world.rig.ok(&["list", "-o", "json"]);
-        if told.contains(cure) {
-            break;
-        }
-        std::thread::sleep(Duration::from_millis(200));
-    }
+        told.contains(cure)
+    });
     assert!(told.contains(cure), "{told}");
     assert!(told.contains("Relay access denied"), "{told}");
 
@@ -206,11 +225,11 @@ fn a_relay_that_refuses_us_is_found_by_doctor_and_opens_an_incident_that_says_wh
 
 #[test]
 fn escalation_goes_on_after_restarts() {
-    let mut world = Fixture::start();
+    let mut world = Fixture::start_with_clock(TIMEOUT);
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
     let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
     let eve = world.create_user("eve", &[ContactMethod::Email(0)]);
-    world.set_levels(&[(&ann, 0.1), (&bob, 0.1), (&eve, 60.0)]);
+    world.set_levels(&[(&ann, 0.1), (&bob, LONG_DELAY_MINUTES), (&eve, 60.0)]);
     world.trigger("db1");
     world.mail.wait_for(1, SOON);
     world.wait_for_log("1", &["Notified ann-smith by email"]);
@@ -220,7 +239,7 @@ fn escalation_goes_on_after_restarts() {
     world.wait_for_log("1", &["Notified bob by email"]);
     assert_eq!(world.rig.term(), Some(0));
     // The delay passes while the server is down: it escalates after the next start.
-    std::thread::sleep(Duration::from_secs(7));
+    world.rig.advance_clock(LONG_DELAY);
     world.rig.up();
     world.mail.wait_for(3, SOON);
     world.wait_for_log("1", &["Level 3 pages eve, because nobody of level 2 acknowledged in time"]);

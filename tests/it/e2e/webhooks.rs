@@ -10,7 +10,12 @@ use super::fixture::SOON;
 use super::paging::signature;
 
 fn start() -> Rig {
-    Rig::start_with("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"1s\"\n")
+    start_with_timeout(super::fixture::TIMEOUT)
+}
+
+/// A short one is for receivers that hang.
+fn start_with_timeout(timeout: &str) -> Rig {
+    Rig::start_with(&format!("[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\ntimeout = \"{timeout}\"\n"))
 }
 
 fn subscribe(rig: &Rig, receiver: &Server, more: &[&str]) -> Value {
@@ -63,7 +68,7 @@ fn a_receiver_gets_the_events_that_it_chose_signed_and_in_order() {
 
 #[test]
 fn a_receiver_that_fails_gets_the_event_again_and_delays_no_other() {
-    let rig = start();
+    let rig = start_with_timeout("3s");
     let (slow, busy, broken, fine) = (Server::start(), Server::start(), Server::start(), Server::start());
     for receiver in [&slow, &busy, &broken, &fine] {
         subscribe(&rig, receiver, &["--event", "triggered"]);
@@ -104,7 +109,7 @@ fn a_receiver_that_refuses_everything_is_disabled_until_somebody_enables_it() {
 
 #[test]
 fn an_event_outlives_a_crash() {
-    let (mut rig, receiver) = (start(), Server::start());
+    let (mut rig, receiver) = (start_with_timeout("1s"), Server::start());
     subscribe(&rig, &receiver, &["--event", "triggered"]);
     receiver.reply_with(Reply::Hang);
     rig.trigger("db1");

@@ -61,7 +61,7 @@ fn a_mail_that_cannot_be_stored_is_deferred() {
     rig.secret_file("message", &format!("Delivered-To: {DB}\n{}", mail("2", "piped")));
     let pipe = |more: &str| rig.shell(&format!("pd ingest mail {more} < message")).status.code().unwrap();
     let (mut client, _) = Client::connect(&rig);
-    std::thread::sleep(std::time::Duration::from_secs(2));
+    rig.wait_until_idle();
     disk.read_only();
     expect("451", client.send(DB, mail("1", "sent")));
     assert_eq!(pipe("--retry 1s"), 75);

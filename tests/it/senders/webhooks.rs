@@ -48,8 +48,7 @@ fn all_alerts_of_a_request_are_stored_or_none() {
             |n| json!({"labels": {"alertname": name, "n": n}, "annotations": {"log": "x".repeat(5_000)}});
         json!({"alerts": (0..300).map(alert).collect::<Value>()}).to_string()
     };
-    // A sync that fails halfway ends the process, so the server must be at rest.
-    std::thread::sleep(std::time::Duration::from_secs(2));
+    rig.wait_until_idle();
     disk.read_only();
     let refused = post(&rig, &format!("/integration/{key}/enqueue"), "", &group("refused"));
     assert!(refused.status == 503 && !refused.header("retry-after").is_empty(), "{refused}");

@@ -1,6 +1,7 @@
 //! Runs the real binary: a server with its own home directory, requests to it, kills and power cuts.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod clock;
 pub mod disk_faults;
 pub mod http;
 pub mod load;
@@ -389,6 +390,19 @@ impl Rig {
     /// If it does not within `limit`; the message contains the server's output.
     pub fn wait_until(&self, what: &str, limit: Duration, condition: impl FnMut() -> bool) {
         assert!(poll(limit, condition), "not within {limit:?}: {what}\n{}", self.output());
+    }
+
+    /// Waits until the server commits nothing any more: a sync that fails halfway ends the process.
+    pub fn wait_until_idle(&self) {
+        let commits = || {
+            let metrics = String::from_utf8(self.get("/metrics").body).unwrap();
+            metrics.lines().find(|line| line.starts_with("pd_store_commits")).unwrap().to_owned()
+        };
+        self.wait_until("the server rests", START_TIMEOUT, || {
+            let before = commits();
+            std::thread::sleep(Duration::from_millis(700));
+            before == commits()
+        });
     }
 
     /// Kills the server with SIGKILL and waits until the process is gone.

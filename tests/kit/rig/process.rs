@@ -70,10 +70,10 @@ impl Server {
         self.child.wait().unwrap();
     }
 
-    /// Sends SIGTERM. Returns the exit code; `None` if the process had to be killed.
+    /// Sends SIGTERM. Returns the exit code; `None` if a signal ended the process.
     pub(super) fn term(mut self, limit: Duration) -> Option<i32> {
         self.signal(rustix::process::Signal::TERM);
-        self.wait_for_exit(limit)?.code()
+        self.wait_for_exit(limit).unwrap_or_else(|| panic!("SIGTERM did not end it\n{}", self.said())).code()
     }
 
     pub(super) fn signal(&self, signal: rustix::process::Signal) {

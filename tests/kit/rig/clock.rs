@@ -1,0 +1,41 @@
+//! The server's wall clock, stopped or put forward by a shim, so that no test waits for a timer.
+
+use std::fs::OpenOptions;
+use std::path::PathBuf;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use super::Rig;
+use super::power::compile;
+
+/// In the home directory; its length is how many seconds the clock is ahead.
+const AHEAD_FILE: &str = "clock-ahead";
+
+impl Rig {
+    /// Stops the clock at these seconds since 1970, from the next start on.
+    pub fn stop_clock_at(&mut self, seconds: &str) {
+        self.load_clock_shim("CLOCK_AT", seconds);
+    }
+
+    /// Makes [`advance_clock`](Self::advance_clock) work from the next start on.
+    pub fn control_clock(&mut self) {
+        let file = self.home().join(AHEAD_FILE);
+        std::fs::write(&file, "").unwrap();
+        self.load_clock_shim("CLOCK_AHEAD", file.to_str().unwrap());
+    }
+
+    /// Puts the clock forward by whole seconds. Timers that become due fire with the next input at the latest.
+    pub fn advance_clock(&self, by: Duration) {
+        let file = OpenOptions::new().write(true).open(self.home().join(AHEAD_FILE));
+        let file = file.expect("`control_clock` was called");
+        file.set_len(file.metadata().unwrap().len() + by.as_secs()).unwrap();
+    }
+
+    fn load_clock_shim(&mut self, variable: &str, value: &str) {
+        static BUILT: OnceLock<PathBuf> = OnceLock::new();
+        let flags = ["-shared", "-fPIC", "-fvisibility=hidden"];
+        let shim = BUILT.get_or_init(|| compile("clock.c", "libclock.so", &flags));
+        self.set_env("LD_PRELOAD", shim.to_str().unwrap());
+        self.set_env(variable, value);
+    }
+}
