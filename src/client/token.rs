@@ -146,8 +146,12 @@ mod tests {
     use super::*;
 
     fn run(command: &str) -> Result<String, String> {
+        run_within(command, PROMPT_TIMEOUT)
+    }
+
+    fn run_within(command: &str, limit: Duration) -> Result<String, String> {
         let source = TokenSource::Command(command.to_owned());
-        source.read(Prompting::Forbidden(Duration::from_millis(300))).map(|token| token.reveal().to_owned())
+        source.read(Prompting::Forbidden(limit)).map(|token| token.reveal().to_owned())
     }
 
     #[test]
@@ -161,7 +165,7 @@ mod tests {
 
     #[test]
     fn a_command_that_hangs_is_not_waited_for() {
-        let failed = run("sleep 60").unwrap_err();
+        let failed = run_within("sleep 60", Duration::from_millis(300)).unwrap_err();
         assert!(failed.contains("did not end within 300ms"), "{failed}");
     }
 

@@ -85,13 +85,18 @@ pub(super) async fn open_browser(url: String, clock: SharedClock) -> Message {
     let desktop = cfg!(target_os = "macos") || ["DISPLAY", "WAYLAND_DISPLAY"].into_iter().any(is_set);
     let usual = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
     let browser = variable("BROWSER").or_else(|| desktop.then(|| usual.to_owned()));
-    match browse_by(browser.as_deref(), &url, &*clock).await {
+    match browse_by(browser.as_deref(), &url, &*clock, OPENS).await {
         Ok(()) => Message::Notice { text: format!("opened in the browser: {url}"), bad: false },
         Err(why) => Message::Notice { text: format!("{why}: {url}"), bad: true },
     }
 }
 
-async fn browse_by(browser: Option<&str>, url: &str, clock: &dyn Clock) -> Result<(), String> {
+async fn browse_by(
+    browser: Option<&str>,
+    url: &str,
+    clock: &dyn Clock,
+    limit: Duration,
+) -> Result<(), String> {
     let browser = browser.ok_or("no browser here")?;
     let opened = Command::new("sh")
         .args(["-c", &format!("exec {browser} \"$1\""), "sh", url])
@@ -102,7 +107,7 @@ async fn browse_by(browser: Option<&str>, url: &str, clock: &dyn Clock) -> Resul
     let name = super::text::clean(browser);
     let mut opened = opened.map_err(|error| format!("cannot start {name}: {error}"))?;
     // A browser that keeps running is reaped by the runtime when it ends.
-    match within(clock, OPENS, opened.wait()).await {
+    match within(clock, limit, opened.wait()).await {
         None => Ok(()),
         Some(Ok(status)) if status.success() => Ok(()),
         Some(Ok(status)) if status.code() == Some(127) => Err(format!("there is no {name}")),
@@ -134,7 +139,13 @@ mod tests {
             (Some("no-such-browser"), Some("there is no no-such-browser")),
             (None, Some("no browser")),
         ] {
-            let opened = browse_by(browser, "https://pd.example.org/i/1", &SystemClock::new()).await;
+            let opened = browse_by(
+                browser,
+                "https://pd.example.org/i/1",
+                &SystemClock::new(),
+                Duration::from_secs(60),
+            )
+            .await;
             let said = opened.err();
             assert_eq!(said.is_some(), why.is_some(), "{browser:?}: {said:?}");
             assert!(said.unwrap_or_default().contains(why.unwrap_or_default()), "{browser:?}");

@@ -115,13 +115,16 @@ fn quote_for_bash(word: &str) -> Option<String> {
 
 /// Names of this kind, from the server or the cache. The request's thread is abandoned if it takes too long.
 fn known(kind: NameKind) -> Vec<Name> {
+    // Tests choose the limit, since an unoptimised build on a busy machine misses the real one.
+    let chosen = env("PD_TEST_COMPLETION_MS").filter(|_| cfg!(debug_assertions));
+    let timeout = chosen.and_then(|millis| millis.parse().ok()).map_or(ANSWER_TIMEOUT, Duration::from_millis);
     let (tell, told) = channel();
     std::thread::spawn(move || {
         // The receiver may have timed out.
-        let _ = tell.send(names::fetch_names(&session(), kind, ANSWER_TIMEOUT));
+        let _ = tell.send(names::fetch_names(&session(), kind, timeout));
     });
     let session = session();
-    match told.recv_timeout(ANSWER_TIMEOUT) {
+    match told.recv_timeout(timeout) {
         Ok(names::Lookup::Names(names)) => {
             cache::store(&session, kind, &names);
             names

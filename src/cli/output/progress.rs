@@ -81,7 +81,9 @@ mod tests {
             "copying",
             || (7, 5),
             || {
-                std::thread::sleep(POLL_INTERVAL * 3);
+                for _ in (0..1_000).take_while(|_| bar.0.position() == 0) {
+                    std::thread::sleep(POLL_INTERVAL);
+                }
                 42
             },
         );

@@ -30,7 +30,7 @@ async fn a_storm_is_acknowledged_at_once_and_what_was_not_is_counted() {
 const STORY: &str = "\
 pd trigger 'disk full' -k disk -q => disk
 pd trigger 'queue long' -k queue -q => queue
-sleep 0 => 
+timeout 60 bash -c 'until [ $(pd list -q | wc -l) = 2 ]; do sleep 0.1; done' => 
 pd snooze disk --for 1h => snoozed #1 disk full until
 pd undo => undid snooze of [#1] disk full
 pd list --status triggered -q | wc -l => 2
@@ -57,11 +57,9 @@ pd snooze 1 => ! 1
 #[test]
 fn the_life_of_an_incident_by_command() {
     let rig = Rig::start();
-    let wait = "for n in $(seq 300); do [ \"$(pd list -q | wc -l)\" -ge COUNT ] && break; sleep 0.1; done";
     for line in STORY.lines() {
         let (command, expected) = line.split_once(" => ").unwrap();
-        let command = if command == "sleep 0" { wait.replace("COUNT", "2") } else { command.to_owned() };
-        let output = rig.shell(&command);
+        let output = rig.shell(command);
         let out = String::from_utf8_lossy(&output.stdout).trim().to_owned();
         let said = format!("{command}\n{out}\n{}", String::from_utf8_lossy(&output.stderr));
         match expected.strip_prefix("! ") {

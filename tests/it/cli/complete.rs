@@ -14,6 +14,13 @@ use super::mock_server::MockServer;
 /// People notice delays above 200 ms; this bound allows for a debug build on a busy machine.
 const BOUND: Duration = Duration::from_secs(2);
 
+/// Makes completion wait until the server has answered, however busy the machine is.
+const PATIENT: (&str, &str) = ("PD_TEST_COMPLETION_MS", "60000");
+
+fn patient_machine(server: &MockServer) -> Machine {
+    Machine::with(server).env(PATIENT.0, PATIENT.1)
+}
+
 /// The completions of the last word of `line`.
 async fn completions(world: &Machine, shell: &str, line: &str) -> Vec<String> {
     let index = split_words(line).len() - 1;
@@ -39,7 +46,7 @@ async fn completed_names(world: &Machine, line: &str) -> Vec<String> {
 #[tokio::test]
 async fn commands_options_and_names_are_offered() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let world = patient_machine(&fake);
     assert!(completions(&world, "bash", "pd 'ack'").await.contains(&"ack".to_owned()));
     assert!(completions(&world, "bash", "pd list '--st'").await.contains(&"--status".to_owned()));
     let options = completions(&world, "zsh", "pd ack '-'").await;
@@ -69,7 +76,7 @@ async fn commands_options_and_names_are_offered() {
 #[tokio::test]
 async fn another_context_has_other_names() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let world = patient_machine(&fake);
     let other = MockServer::start().await;
     other.change_incident(12, |incident| incident["incident_number"] = 77.into());
     let config = std::fs::read_to_string(world.config()).unwrap();
@@ -85,16 +92,18 @@ async fn another_context_has_other_names() {
 
 #[tokio::test]
 async fn while_the_server_is_away_what_it_said_last_is_offered_and_then_nothing() {
-    let mut fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let (mut fake, mut other) = (MockServer::start().await, MockServer::start().await);
+    let (first, second) = (fake.url(), other.url());
+    let world = patient_machine(&fake);
     assert_eq!(completions(&world, "bash", "pd ack ''").await, ["12", "11"]);
     let kept = world.path().join(".cache/pd/names/test/open.json");
     assert_eq!(std::fs::metadata(&kept).unwrap().permissions().mode() & 0o777, 0o600);
     fake.stop().await;
+    other.stop().await;
     assert_eq!(completions(&world, "bash", "pd ack ''").await, ["12", "11"]);
     assert_eq!(completed_names(&world, "pd show ''").await, [""; 0], "never asked for");
     // What was cached from a server at another address is not offered.
-    let config = std::fs::read_to_string(world.config()).unwrap().replace("127.0.0.1", "127.0.0.2");
+    let config = std::fs::read_to_string(world.config()).unwrap().replace(&first, &second);
     world.write_config(&config);
     assert_eq!(completed_names(&world, "pd ack ''").await, [""; 0]);
     std::fs::write(kept, "garbage").unwrap();
@@ -112,9 +121,14 @@ async fn a_server_that_hangs_or_a_token_that_is_long_in_coming_is_not_waited_for
         format!("[contexts.test]\nurl = \"{url}\"\ntoken_command = \"sleep 30; echo t\"\n"),
     ] {
         world.write_config(&config);
-        let clock = SystemClock::new();
-        assert_eq!(completed_names(&world, "pd ack ''").await, [""; 0]);
-        assert!(clock.monotonic() < BOUND, "{config} took {:?}", clock.monotonic());
+        // A busy machine delays some attempts; waiting for the server or the token would delay all.
+        let mut times = Vec::new();
+        while times.last().is_none_or(|took| *took >= BOUND) {
+            assert!(times.len() < 10, "{config} took {times:?}");
+            let clock = SystemClock::new();
+            assert_eq!(completed_names(&world, "pd ack ''").await, [""; 0]);
+            times.push(clock.monotonic());
+        }
     }
     // Without a configuration, or with an invalid one, completion prints nothing.
     world.write_config("nonsense");
@@ -125,7 +139,7 @@ async fn a_server_that_hangs_or_a_token_that_is_long_in_coming_is_not_waited_for
 #[tokio::test]
 async fn bash_completes_with_the_file_of_the_package() {
     let fake = MockServer::start().await;
-    let world = Machine::with(&fake);
+    let world = patient_machine(&fake);
     let binary = Path::new(env!("CARGO_BIN_EXE_pd")).parent().unwrap().display();
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("completions/pd.bash");
     let script = format!(
@@ -135,7 +149,7 @@ async fn bash_completes_with_the_file_of_the_package() {
     );
     let mut bash = tokio::process::Command::new("bash");
     bash.args(["--norc", "-c", &script]).env_clear().env("PATH", "/usr/bin:/bin").env("HOME", world.path());
-    bash.env("PD_CONFIG", world.config());
+    bash.env("PD_CONFIG", world.config()).env(PATIENT.0, PATIENT.1);
     let output = bash.output().await.unwrap();
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
     assert_eq!(said.lines().collect::<Vec<_>>(), ["12", "11"], "{output:?}");

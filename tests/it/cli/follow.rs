@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::json;
-use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
+use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout};
 
 use super::machine::Machine;
@@ -20,8 +20,17 @@ fn start(world: &Machine, line: &str) -> (Child, Lines<BufReader<ChildStdout>>) 
     (child, out)
 }
 
-async fn next(out: &mut Lines<BufReader<ChildStdout>>) -> String {
+async fn next(out: &mut Lines<impl AsyncBufRead + Unpin>) -> String {
     tokio::time::timeout(SOON, out.next_line()).await.unwrap().unwrap().unwrap()
+}
+
+/// The lines up to the first that has this text.
+async fn read_until(out: &mut Lines<impl AsyncBufRead + Unpin>, text: &str) -> String {
+    let mut said = String::new();
+    while !said.contains(text) {
+        said += &next(out).await;
+    }
+    said
 }
 
 #[tokio::test]
@@ -31,12 +40,16 @@ async fn a_server_without_a_stream_is_asked_again_and_again() {
     let (mut list, mut listed) = start(&world, "list -w -o name");
     assert_eq!(next(&mut listed).await, "incident/Q0000000000012");
     assert_eq!(next(&mut listed).await, "incident/Q0000000000011");
-    let (waiting, mut waited) = start(&world, "wait 12 --for acknowledged -o json");
+    let (mut waiting, mut waited) = start(&world, "wait 12 --for acknowledged -o json");
+    let [mut list_errors, mut wait_errors] =
+        [&mut list, &mut waiting].map(|child| BufReader::new(child.stderr.take().unwrap()).lines());
+    let mut said = read_until(&mut wait_errors, "no event stream").await;
     fake.change_incident(11, |incident| incident["title"] = json!("longer"));
     assert_eq!(next(&mut listed).await, "incident/Q0000000000011");
     // An outage is reported, and changes from that time are found.
     fake.fail(10_000, 503);
-    tokio::time::sleep(Duration::from_secs(6)).await;
+    read_until(&mut list_errors, "offline since ").await;
+    said += &read_until(&mut wait_errors, "offline since ").await;
     fake.change_incident(12, |incident| incident["status"] = json!("resolved"));
     fake.fail(0, 503);
     assert_eq!(next(&mut listed).await, "incident/Q0000000000012");
@@ -44,9 +57,10 @@ async fn a_server_without_a_stream_is_asked_again_and_again() {
     while let Some(line) = tokio::time::timeout(SOON, waited.next_line()).await.unwrap().unwrap() {
         shown += &line;
     }
-    let output = waiting.wait_with_output().await.unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(0), "{said}");
+    while let Some(line) = wait_errors.next_line().await.unwrap() {
+        said += &line;
+    }
+    assert_eq!(waiting.wait().await.unwrap().code(), Some(0), "{said}");
     assert!(shown.contains("\"resolved\""), "{shown}");
     assert_eq!(
         said.matches("this server has no event stream: polling it every 5 seconds").count(),

@@ -154,7 +154,7 @@ async fn each_example_speaks_the_language_of_its_provider() {
         let folder = tempfile::tempdir().unwrap();
         let server = Server::start(example.provider);
         let config = example.config(&server.url(), folder.path());
-        let transports = transports(&config.replacen("\nurl = ", "\ntimeout = \"3s\"\nurl = ", 1));
+        let transports = transports(&config.replacen("\nurl = ", "\ntimeout = \"20s\"\nurl = ", 1));
         let send = async |to: &str| {
             let (channel, address) = example.address(to);
             let outcome = transports.by_channel[&channel].send(&Message { address, ..message() }).await;
@@ -199,7 +199,7 @@ async fn each_example_speaks_the_language_of_its_provider() {
 async fn a_gateway_that_cannot_be_used_says_what_to_change() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start(Provider::Gotify);
-    let config = "[deliver.gateway.other]\nurl = \"HOST/elsewhere\"\ntimeout = \"1s\"\n"
+    let config = "[deliver.gateway.other]\nurl = \"HOST/elsewhere\"\ntimeout = \"20s\"\n"
         .replace("HOST", &server.url());
     let transports = transports(&config);
     for (address, reason, todo) in [

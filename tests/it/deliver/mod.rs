@@ -14,12 +14,23 @@ mod twilio;
 mod webhook;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use pd_base::clock::{SharedClock, SystemClock};
 use pd_pipeline::notify::transport::Outcome;
 
 fn clock() -> SharedClock {
     Arc::new(SystemClock::new())
+}
+
+/// A channel's timeout: short only where it is meant to be reached.
+fn timeout(hangs: bool) -> Duration {
+    Duration::from_secs(if hangs { 2 } else { 20 })
+}
+
+/// The same as a line of configuration.
+fn timeout_setting(hangs: bool) -> String {
+    format!("timeout = \"{}s\"\n", timeout(hangs).as_secs())
 }
 
 /// The outcome in one word, and its text.

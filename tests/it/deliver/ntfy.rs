@@ -44,7 +44,7 @@ async fn what_an_answer_means() {
     ] {
         let server = Server::start();
         failure.into_iter().for_each(|failure| server.fail_once(failure));
-        let outcome = send(&server, "oncall-x7", None).await;
+        let outcome = send(&server, "oncall-x7", None, failure == Some(Failure::Hang)).await;
         let (word, said) = outcome_text(&outcome);
         assert_eq!(word, expected, "{failure:?}: {said}");
         if let Outcome::Retry { after: wish, .. } = outcome {
@@ -58,17 +58,17 @@ async fn what_an_answer_means() {
         (PROTECTED, None, "permanent"),
         (PROTECTED, Some("tk_wrong"), "permanent"),
     ] {
-        let (word, said) = outcome_text(&send(&server, topic, token).await);
+        let (word, said) = outcome_text(&send(&server, topic, token, false).await);
         assert_eq!(word, expected, "{token:?}: {said}");
     }
     // Nothing listens there any more.
     let url = format!("{}/oncall-x7", Server::start().url());
-    assert_eq!(outcome_text(&send(&server, &url, None).await).0, "retry");
+    assert_eq!(outcome_text(&send(&server, &url, None, false).await).0, "retry");
 }
 
-async fn send(server: &Server, topic: &str, token: Option<&str>) -> Outcome {
+async fn send(server: &Server, topic: &str, token: Option<&str>, hangs: bool) -> Outcome {
     let receivers =
-        receivers::Settings { allow: vec!["127.0.0.0/8".parse().unwrap()], timeout: Duration::from_secs(1) };
+        receivers::Settings { allow: vec!["127.0.0.0/8".parse().unwrap()], timeout: super::timeout(hangs) };
     let settings = Settings { server: Some(server.url().parse().unwrap()), token_file: None, receivers };
     let message =
         Message { address: topic.to_owned(), secret: token.map(str::to_owned), ..fixture::message() };

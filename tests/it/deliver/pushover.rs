@@ -50,7 +50,8 @@ async fn what_an_answer_means() {
     ] {
         let server = Server::start();
         failure.into_iter().for_each(|failure| server.fail_once(failure));
-        let transports = transports(&config(&server, token, "timeout = \"2s\"\n"));
+        let transports =
+            transports(&config(&server, token, &super::timeout_setting(failure == Some(Failure::Hang))));
         let message = Message { address: user.to_owned(), ..fixture::message() };
         let outcome = transports.by_channel[&Channel::Pushover].send(&message).await;
         let (word, said) = outcome_text(&outcome);

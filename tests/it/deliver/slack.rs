@@ -53,7 +53,8 @@ async fn what_an_answer_means() {
     ] {
         let server = Server::start();
         failure.into_iter().for_each(|failure| server.fail_once(failure));
-        let config = config(&server, folder.path(), &[("token_file", token)]) + "timeout = \"2s\"\n";
+        let config = config(&server, folder.path(), &[("token_file", token)])
+            + &super::timeout_setting(failure == Some(Failure::Hang));
         let transports = transports(&config);
         let message = Message { address: member.to_owned(), ..fixture::message() };
         let outcome = transports.by_channel[&Channel::Slack].send(&message).await;

@@ -16,7 +16,6 @@ const CONFIG: &str = "[deliver.teams]\nallow = [\"127.0.0.0/8\"]\n";
 
 #[tokio::test]
 async fn what_an_answer_means() {
-    let transports = transports(&format!("{CONFIG}timeout = \"2s\"\n"));
     for (failure, expected, part) in [
         (None, "sent", "202"),
         (Some(Failure::TooMany(7)), "retry", "429"),
@@ -29,6 +28,8 @@ async fn what_an_answer_means() {
     ] {
         let server = Server::start();
         failure.into_iter().for_each(|failure| server.fail_once(failure));
+        let transports =
+            transports(&(CONFIG.to_owned() + &super::timeout_setting(failure == Some(Failure::Hang))));
         let message = Message { address: server.url(), ..fixture::message() };
         let outcome = transports.by_channel[&Channel::Teams].send(&message).await;
         let (word, said) = outcome_text(&outcome);

@@ -42,7 +42,8 @@ async fn what_an_answer_means() {
     ] {
         let server = Server::start();
         failure.into_iter().for_each(|failure| server.fail_once(failure));
-        let transports = transports(&config(&server, token, "timeout = \"2s\"\n"));
+        let transports =
+            transports(&config(&server, token, &super::timeout_setting(failure == Some(Failure::Hang))));
         let message = Message { address: chat.to_string(), ..fixture::message() };
         let outcome = transports.by_channel[&Channel::Telegram].send(&message).await;
         let (word, said) = outcome_text(&outcome);

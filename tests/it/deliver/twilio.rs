@@ -119,7 +119,8 @@ async fn what_an_answer_means() {
     ] {
         let server = Server::start();
         failure.into_iter().for_each(|failure| server.fail_once(failure));
-        let config = config(&server, &token_file, "timeout = \"1s\"");
+        let config =
+            config(&server, &token_file, &super::timeout_setting(failure == Some(Failure::AcceptAndHang)));
         let transports =
             Transports::new(&Config::parse("pd.toml", &config).unwrap().deliver, &clock()).unwrap();
         let message = Message { address: to.to_owned(), ..fixture::message() };

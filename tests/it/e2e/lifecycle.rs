@@ -52,7 +52,8 @@ fn a_second_signal_ends_at_once() {
     rig.wait_until("it drains", SOON, || std::net::TcpStream::connect(&rig.context().address).is_err());
     // After the first signal, the server waits up to ten seconds for the body.
     rig.signal(Signal::INT);
-    assert!(rig.wait_for_exit(Duration::from_secs(6)).is_some(), "it did not end");
+    assert!(rig.wait_for_exit(SOON).is_some(), "it did not end");
+    rig.wait_until("it has not waited for the body", SOON, || rig.output().contains("ended at once"));
 }
 
 #[test]

@@ -138,9 +138,15 @@ fn a_job_is_wrapped_and_its_heartbeat_told() {
     std::io::BufRead::read_line(&mut std::io::BufReader::new(child.stdout.take().unwrap()), &mut line)
         .unwrap();
     assert_eq!(line, "ready\n");
-    // Waits until `pd` handles signals; an earlier one would end `pd` itself.
+    // A signal that comes too early would end `pd` itself.
     let pid = rustix::process::Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap();
-    std::thread::sleep(Duration::from_millis(500));
+    rig.wait_until("it handles signals", LONG, || {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap();
+        let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).unwrap();
+        // Signals count from 1, and SIGUSR2 is the last that it listens for.
+        u64::from_str_radix(caught.trim(), 16).unwrap() & (1 << (rustix::process::Signal::USR2.as_raw() - 1))
+            != 0
+    });
     rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
     assert_eq!(child.wait().unwrap().code(), Some(7));
 
