@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use pd_domain::format::NEWEST;
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::{Context, Rig};
 
@@ -41,7 +42,7 @@ type Routes = &'static [(&'static str, &'static str)];
 ///
 /// Left out are `/status` and `/metrics`, which are about the process and not about the data, `/stream`, which sends
 /// only new changes, and `/ical`, whose URLs only their owners know.
-const LISTS: [(&str, &str, Routes); 18] = [
+const LISTS: [(&str, &str, Routes); 24] = [
     (
         "/incidents?date_range=all&held=all&statuses[]=triggered&statuses[]=acknowledged&statuses[]=resolved",
         "incidents",
@@ -55,10 +56,15 @@ const LISTS: [(&str, &str, Routes); 18] = [
             ("/status_updates", ""),
             ("/status_updates/subscribers", ""),
             ("/explanation", ""),
+            ("/related_change_events", ""),
         ],
     ),
     ("/log_entries?since=2026-01-01T00:00:00Z", "log_entries", &[("", "")]),
-    ("/services", "services", &[("", ""), ("/integrations", "integrations"), ("/event_rules", "")]),
+    (
+        "/services",
+        "services",
+        &[("", ""), ("/integrations", "integrations"), ("/event_rules", ""), ("/change_events", "")],
+    ),
     ("/escalation_policies", "escalation_policies", &[("", "")]),
     ("/oncalls?since=2026-12-01T00:00:00Z&until=2027-02-01T00:00:00Z", "oncalls", &[]),
     ("/tokens", "tokens", &[("", "")]),
@@ -92,27 +98,43 @@ const LISTS: [(&str, &str, Routes); 18] = [
     ("/audit/records?since=2026-01-01T00:00:00Z", "records", &[]),
     ("/drills", "drills", &[]),
     ("/licenses", "licenses", &[]),
+    ("/license_allocations", "license_allocations", &[]),
+    ("/notifications?since=2026-12-01T00:00:00Z&until=2027-02-01T00:00:00Z", "notifications", &[]),
+    ("/webhook_subscriptions", "webhook_subscriptions", &[("", "")]),
+    ("/team_channels", "team_channels", &[("", "")]),
+    ("/forwards", "forwards", &[("", "")]),
+    ("/change_events", "change_events", &[("", "")]),
 ];
 
 /// Responses that are not lists.
-const SINGLE_ROUTES: [&str; 7] =
-    ["/event_rules", "/users/me", "/abilities", "/drills/kinds", "/configuration", "/check", "/undo"];
+const SINGLE_ROUTES: [&str; 9] = [
+    "/event_rules",
+    "/users/me",
+    "/abilities",
+    "/drills/kinds",
+    "/configuration",
+    "/check",
+    "/undo",
+    "/reports/services",
+    "/reports/noise",
+];
 
 /// A release whose data are in `tests/golden`.
 struct Release {
     commit: &'static str,
     /// The format of its stores.
-    format: u64,
+    format: u16,
     /// The day on which the data were made, and the end of the override that can be undone.
     days: [&'static str; 2],
 }
 
 /// Add a release here when it stores data in a new format.
-const RELEASES: [Release; 4] = [
+const RELEASES: [Release; 5] = [
     Release { commit: "15bf717", format: 1, days: ["2026-12-18", "2026-12-23"] },
     Release { commit: "f366fb7", format: 2, days: ["2026-12-22", "2026-12-27"] },
     Release { commit: "95345be", format: 3, days: ["2026-12-24", "2026-12-29"] },
     Release { commit: "fc5a951", format: 4, days: ["2026-12-25", "2026-12-30"] },
+    Release { commit: "c7cfcbd", format: 5, days: ["2026-12-26", "2026-12-31"] },
 ];
 
 impl Release {
@@ -152,20 +174,21 @@ fn installation(of: &Release) -> Rig {
 }
 
 /// Starts the current server on the data. As no other process uses them, it switches to its own format, after it has
-/// copied the files.
+/// copied the files. Data of that format need neither.
 fn upgrade(rig: &mut Rig, of: &Release) {
     rig.up();
     rig.wait_until("the data use the newest format", TIMEOUT, || {
         let status = rig.rest("GET", "/status", None)["status"].take();
-        status["format"].as_u64() > Some(of.format) && status["format"] == status["newest_format"]
+        status["format"] == NEWEST && status["newest_format"] == NEWEST
     });
     let folders = fs::read_dir(rig.data()).unwrap().map(|entry| entry.unwrap().path());
     let name = format!("/backup-format-{}-", of.format);
     let copies: Vec<_> = folders.filter(|path| path.to_str().unwrap().contains(&name)).collect();
-    assert_eq!(copies.len(), 1, "{copies:?}");
+    assert_eq!(copies.len(), usize::from(of.format < NEWEST), "{copies:?}");
+    let Some(copy) = copies.first() else { return };
     // A downgrade restores the copy, which contains nothing that the earlier release does not know.
     let restored = rig.home().join("restored");
-    rig.ok(&["restore", copies[0].to_str().unwrap(), "--data", restored.to_str().unwrap()]);
+    rig.ok(&["restore", copy.to_str().unwrap(), "--data", restored.to_str().unwrap()]);
     let switches = |data: &Path| {
         let facts = ["journal", "incidents", "--limit", "10000", "--data", data.to_str().unwrap()];
         rig.ok(&facts).matches("FormatEnabled").count()

@@ -2,7 +2,8 @@
 # Makes `data/`: the data folder of an installation with something of every kind, by the program of a release and as its
 # users would. It is made once for a release and never changed, since nothing else can show that its data can be opened.
 #
-#   make.sh PROGRAM [FOLDER]   writes data/ beside this script, or to the folder of a later release
+#   make.sh PROGRAM [FOLDER]   writes data/ beside this script, or to the folder of a later release,
+#                              whose more.sh adds what that release can store besides
 #   PD_RELEASED=PROGRAM cargo test --test it released
 #                              writes answers.json.zst: what that program answers about these data
 #
@@ -153,6 +154,8 @@ pd service create short-lived --policy shop > made
 pd service delete short-lived --confirm short-lived
 pd service disable search
 pd service enable search
+
+[[ ! -f $to/more.sh ]] || source "$to/more.sh"
 
 # What can be undone: a merge by Ann, an override by Bob.
 bob override create backup --user bob@example.org --for 5d
