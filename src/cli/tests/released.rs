@@ -1,8 +1,9 @@
 //! What a release accepted on the command line is accepted for good: commands, options, their values, examples, exit
 //! codes.
 //!
-//! `tests/golden/15bf717.cli` lists it, one item per line, from that release's parser and manual pages. Lines are never
-//! removed. New options may be added, as long as command lines that were complete still are.
+//! `tests/golden/COMMIT.cli` lists it, one item per line, from that release's parser and examples. Lines are never
+//! removed. New options may be added, as long as command lines that were complete still are. On a release, this test
+//! writes its list if `PD_RELEASED_COMMIT` names it.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeSet;
@@ -14,7 +15,8 @@ use super::super::Cli;
 use super::super::error::Exit;
 use super::shell_words;
 
-const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden/15bf717.cli");
+const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden");
+const RELEASES: [&str; 1] = ["15bf717"];
 
 /// The lines of one argument: `pd list --status STATUS`, `pd list --status=triggered`, `pd list -s STATUS`.
 fn argument(path: &str, arg: &Arg, into: &mut BTreeSet<String>) {
@@ -77,7 +79,26 @@ fn what_was_released_is_still_taken() {
     let (mut today, mut needs) = (BTreeSet::new(), BTreeSet::new());
     command("pd", &Cli::command(), &mut today, &mut needs);
     today.extend(Exit::iter().map(|exit| format!("exit {} {}", exit.code(), exit.name())));
-    let released = std::fs::read_to_string(RELEASED).unwrap();
+    if let Ok(commit) = std::env::var("PD_RELEASED_COMMIT") {
+        let lines: BTreeSet<_> =
+            today.iter().chain(&needs).cloned().chain(examples(&Cli::command())).collect();
+        let head = format!("# What the command line of the release {commit} takes, a thing on each line.\n");
+        std::fs::write(format!("{GOLDEN}/{commit}.cli"), head + &Vec::from_iter(lines).join("\n") + "\n")
+            .unwrap();
+    }
+    for commit in RELEASES {
+        check(&std::fs::read_to_string(format!("{GOLDEN}/{commit}.cli")).unwrap(), &today, &needs);
+    }
+}
+
+/// The examples of a command and its subcommands, each after `$ `.
+fn examples(command: &Command) -> Vec<String> {
+    let help = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
+    let own = help.lines().map(str::trim).filter(|line| line.starts_with("$ ")).map(str::to_owned);
+    own.chain(command.get_subcommands().flat_map(examples)).collect()
+}
+
+fn check(released: &str, today: &BTreeSet<String>, needs: &BTreeSet<String>) {
     let released: BTreeSet<&str> = released.lines().filter(|line| !line.starts_with('#')).collect();
 
     let (examples, rest): (Vec<&str>, Vec<&str>) = released.iter().partition(|line| line.starts_with("$ "));
