@@ -1,6 +1,6 @@
 //! `--dry-run`: looks up the named objects and shows changes without making them.
 
-use serde_json::Value;
+use serde::Serialize;
 
 use super::error::Exit;
 use super::session::Session;
@@ -24,7 +24,7 @@ impl DryRun {
         self,
         session: &mut Session,
         kind: &str,
-        thing: &Value,
+        thing: &impl Serialize,
         what: &str,
     ) -> anyhow::Result<Option<Exit>> {
         if !self.dry_run {

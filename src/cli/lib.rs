@@ -11,6 +11,7 @@ mod global;
 mod incidents;
 mod input;
 mod lookup;
+mod loose;
 mod object;
 mod on_call;
 mod output;

@@ -1,15 +1,19 @@
 //! Finds configuration objects for all commands: by id, name, e-mail address or a part of the name.
 
+use std::borrow::Borrow;
+
 use pd_base::config::nearest;
 use pd_base::kind::Kind;
-use pd_client::names::{self, NameMatch, display_name};
-use pd_client::{Client, Request, pages};
-use serde_json::{Value, json};
+use pd_client::names::{self, NameMatch};
+use pd_client::{Client, Request, Typed};
+use pd_wire::rest::reference::AnyObject;
+use pd_wire::tolerant;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use super::error::CliError;
 use super::output::escape;
 use super::session::Session;
-use crate::incidents::view::text;
 
 /// The command that lists the objects of a kind.
 fn list_command(kind: Kind) -> String {
@@ -39,14 +43,9 @@ pub(super) fn list_hint(path: &str) -> String {
     path.rsplit('/').find_map(known).unwrap_or_else(|| "the server knows no such path".to_owned())
 }
 
-/// A reference to an object, as request bodies have it.
-pub(super) fn reference(kind: Kind, id: impl Into<Value>) -> Value {
-    json!({"id": id.into(), "type": format!("{}_reference", kind.names().singular)})
-}
-
 /// The token's own user.
-pub(super) async fn current_user(client: &Client) -> anyhow::Result<Value> {
-    match client.fetch(&Request::get("/users/me"), "user").await {
+async fn current_user(client: &Client) -> anyhow::Result<Typed<AnyObject>> {
+    match client.one_at(&Request::get("/users/me"), "user").await {
         Err(pd_client::Error::Refused { .. }) => {
             let message = "the token belongs to the account, not to a user";
             Err(CliError::usage(message, "use the token of a user: `pd key create LABEL --user USER`").into())
@@ -56,15 +55,34 @@ pub(super) async fn current_user(client: &Client) -> anyhow::Result<Value> {
 }
 
 pub(super) async fn current_user_id(client: &Client) -> anyhow::Result<String> {
-    Ok(text(&current_user(client).await?["id"]).to_owned())
+    Ok(current_user(client).await?.into_inner().head.id)
 }
 
 /// Finds one object. The user `me` is the token's own.
 ///
 /// # Errors
 /// None or several match.
-pub(super) async fn find(client: &Client, kind: Kind, name: &str) -> anyhow::Result<Value> {
+pub(super) async fn find(client: &Client, kind: Kind, name: &str) -> anyhow::Result<Typed<AnyObject>> {
     find_cached(client, kind, name, &mut None).await
+}
+
+/// As [`find`], with the fields of its kind.
+pub(crate) async fn find_as<T: DeserializeOwned>(
+    client: &Client,
+    kind: Kind,
+    name: &str,
+) -> anyhow::Result<Typed<T>> {
+    read_as(find(client, kind, name).await?)
+}
+
+/// A found object with the fields of its kind.
+pub(crate) fn read_as<T: DeserializeOwned>(found: Typed<AnyObject>) -> anyhow::Result<Typed<T>> {
+    Ok(Typed::read(found.into_json())?)
+}
+
+/// The id and the names of an object of any kind.
+pub(crate) fn any_object(object: &impl Borrow<Value>) -> AnyObject {
+    tolerant::read(object.borrow()).unwrap_or_default()
 }
 
 /// As [`find`]; `fetched` keeps the list for the next name.
@@ -72,15 +90,15 @@ async fn find_cached(
     client: &Client,
     kind: Kind,
     name: &str,
-    fetched: &mut Option<Vec<Value>>,
-) -> anyhow::Result<Value> {
+    fetched: &mut Option<Vec<Typed<AnyObject>>>,
+) -> anyhow::Result<Typed<AnyObject>> {
     let name = strip_kind(kind, name);
     if kind == Kind::User && name.eq_ignore_ascii_case("me") {
         return current_user(client).await;
     }
     if is_id(name) {
         let names = kind.names();
-        match client.fetch(&Request::get(format!("/{}/{name}", names.plural)), names.singular).await {
+        match client.one_at(&Request::get(format!("/{}/{name}", names.plural)), names.singular).await {
             // A name may look like an id: `PRIMARY` does.
             Err(pd_client::Error::NotFound { .. }) => {}
             answer => return Ok(answer?),
@@ -94,10 +112,14 @@ async fn find_cached(
 }
 
 pub(super) async fn id(client: &Client, kind: Kind, name: &str) -> anyhow::Result<String> {
-    Ok(text(&find(client, kind, name).await?["id"]).to_owned())
+    Ok(find(client, kind, name).await?.into_inner().head.id)
 }
 
-pub(super) async fn find_all(client: &Client, kind: Kind, names: &[String]) -> anyhow::Result<Vec<Value>> {
+pub(super) async fn find_all(
+    client: &Client,
+    kind: Kind,
+    names: &[String],
+) -> anyhow::Result<Vec<Typed<AnyObject>>> {
     let (mut found, mut fetched) = (Vec::with_capacity(names.len()), None);
     for name in names {
         found.push(find_cached(client, kind, name, &mut fetched).await?);
@@ -109,7 +131,7 @@ pub(super) async fn find_all(client: &Client, kind: Kind, names: &[String]) -> a
 pub(super) async fn ids(client: &Client, kind: Kind, names: &[String]) -> anyhow::Result<Vec<String>> {
     let mut ids = Vec::with_capacity(names.len());
     for found in find_all(client, kind, names).await? {
-        let id = text(&found["id"]).to_owned();
+        let id = found.into_inner().head.id;
         // `me` and a name may be the same user.
         if !ids.contains(&id) {
             ids.push(id);
@@ -128,7 +150,7 @@ pub(super) async fn find_for_removal(
     client: &Client,
     kind: Kind,
     name: &str,
-) -> anyhow::Result<Value> {
+) -> anyhow::Result<Typed<AnyObject>> {
     if is_id(strip_kind(kind, name)) {
         return find(client, kind, name).await;
     }
@@ -137,16 +159,16 @@ pub(super) async fn find_for_removal(
 }
 
 /// As [`find_for_removal`], among `found`.
-pub(super) fn pick_for_removal<'v>(
+pub(super) fn pick_for_removal<'v, I: Borrow<Value>>(
     session: &mut Session,
     kind: Kind,
-    found: &'v [Value],
+    found: &'v [I],
     name: &str,
-) -> anyhow::Result<&'v Value> {
+) -> anyhow::Result<&'v I> {
     let name = strip_kind(kind, name);
     let it = match_name(kind, found, name)?;
     if matches!(names::find(found, name), NameMatch::Partial(_)) {
-        let whole = escape(display_name(it).unwrap_or_default());
+        let whole = escape(any_object(it).display_name().unwrap_or_default());
         let sure = session.out.can_prompt()
             && session.out.confirm(&format!("Do you mean the {} {whole}?", kind.names().label))?;
         if !sure {
@@ -157,13 +179,13 @@ pub(super) fn pick_for_removal<'v>(
     Ok(it)
 }
 
-async fn fetch_all(client: &Client, kind: Kind) -> Result<Vec<Value>, pd_client::Error> {
+async fn fetch_all(client: &Client, kind: Kind) -> Result<Vec<Typed<AnyObject>>, pd_client::Error> {
     let mut request = Request::get(format!("/{}", kind.names().plural));
     if kind == Kind::Window {
         // Past windows can be neither ended nor deleted.
         request = request.with("filter", "open");
     }
-    pages::all(client, &request, kind.names().plural).await
+    client.all_at(&request, kind.names().plural).await
 }
 
 /// Removes the prefix that `-o name` prints: `user/P1A2B3C`.
@@ -177,23 +199,27 @@ fn is_id(name: &str) -> bool {
     name.len() == 7 && name.starts_with('P') && name.chars().all(plain)
 }
 
-pub(super) fn match_name<'v>(kind: Kind, found: &'v [Value], name: &str) -> Result<&'v Value, CliError> {
+pub(super) fn match_name<'v, I: Borrow<Value>>(
+    kind: Kind,
+    found: &'v [I],
+    name: &str,
+) -> Result<&'v I, CliError> {
     let list = list_command(kind);
     match names::find(found, name) {
         NameMatch::Exact(it) | NameMatch::Partial(it) => Ok(it),
         NameMatch::Ambiguous(several) => {
-            let candidate = |it: &&Value| {
-                let email = it["email"].as_str().map(|email| format!(", {email}")).unwrap_or_default();
-                let name = display_name(it).unwrap_or_default();
-                escape(&format!("{} {name}{email}", text(&it["id"])))
+            let candidate = |object: AnyObject| {
+                let email = object.email.as_ref().map(|email| format!(", {email}")).unwrap_or_default();
+                escape(&format!("{} {}{email}", object.head.id, object.display_name().unwrap_or_default()))
             };
-            let candidates = several.iter().map(candidate).collect();
+            let candidates = several.into_iter().map(any_object).map(candidate).collect();
             let error = pd_client::Error::Ambiguous { name: escape(name), candidates };
             let hint = format!("give more of the name, or the id; `{list}` shows them all");
             Err(CliError::usage(error.to_string(), hint))
         }
         NameMatch::NoMatch => {
-            let known = found.iter().filter_map(display_name);
+            let objects: Vec<_> = found.iter().map(any_object).collect();
+            let known = objects.iter().filter_map(AnyObject::display_name);
             let meant = nearest(name, known).map(|meant| format!("did you mean `{}`? ", escape(meant)));
             let hint = format!("{}`{list}` shows them all", meant.unwrap_or_default());
             let label = kind.names().label;
@@ -216,26 +242,22 @@ pub(super) async fn check_new(client: &Client, kind: Kind, name: &str) -> anyhow
 }
 
 pub(super) async fn exists(client: &Client, kind: Kind, name: &str) -> anyhow::Result<bool> {
-    let (field, name) = (file_field(kind), name.trim().to_lowercase());
-    Ok(fetch_all(client, kind).await?.iter().any(|it| text(&it[field]).to_lowercase() == name))
+    let name = name.trim().to_lowercase();
+    Ok(fetch_all(client, kind).await?.iter().any(|it| file_name(kind, it).to_lowercase() == name))
 }
 
 /// What files call these objects.
 pub(super) async fn file_names(client: &Client, kind: Kind, names: &[String]) -> anyhow::Result<Vec<String>> {
     let names: Vec<_> = names.iter().filter(|name| !name.trim().is_empty()).cloned().collect();
-    Ok(find_all(client, kind, &names)
-        .await?
-        .iter()
-        .map(|it| text(&it[file_field(kind)]).to_owned())
-        .collect())
+    Ok(find_all(client, kind, &names).await?.iter().map(|it| file_name(kind, it).to_owned()).collect())
 }
 
-fn file_field(kind: Kind) -> &'static str {
-    if kind == Kind::User { "email" } else { "name" }
+fn file_name(kind: Kind, object: &AnyObject) -> &str {
+    if kind == Kind::User { &object.email } else { &object.name }.as_deref().unwrap_or_default()
 }
 
 /// Finds a schedule or a user. `schedule/NAME` and `user/NAME` say which; else a complete name wins over a part of one.
-pub(super) async fn find_target(client: &Client, name: &str) -> anyhow::Result<(Kind, Value)> {
+pub(super) async fn find_target(client: &Client, name: &str) -> anyhow::Result<(Kind, Typed<AnyObject>)> {
     let mut found = Vec::new();
     for kind in [Kind::Schedule, Kind::User] {
         if strip_kind(kind, name) != name.trim() || (kind == Kind::User && name == "me") {
@@ -243,7 +265,7 @@ pub(super) async fn find_target(client: &Client, name: &str) -> anyhow::Result<(
         }
         found.extend(fetch_all(client, kind).await?);
     }
-    if names::find(&found, name) == NameMatch::NoMatch {
+    if matches!(names::find(&found, name), NameMatch::NoMatch) {
         return Err(CliError::not_found(
             format!("no schedule or user is called `{}`", escape(name)),
             "`pd schedule list` and `pd user list` show them all",
@@ -251,12 +273,14 @@ pub(super) async fn find_target(client: &Client, name: &str) -> anyhow::Result<(
         .into());
     }
     let it = match_name(Kind::Schedule, &found, name)?;
-    Ok((if it["email"].is_string() { Kind::User } else { Kind::Schedule }, it.clone()))
+    Ok((if it.email.is_some() { Kind::User } else { Kind::Schedule }, it.clone()))
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -267,8 +291,8 @@ mod tests {
         ];
         let check = |name: &str, expected: Result<&str, &str>| {
             let came = match_name(Kind::Service, &found, name);
-            let came = came.map(|it| text(&it["id"])).map_err(|error| error.full_text());
-            assert_eq!(came, expected.map_err(str::to_owned), "{name}");
+            let came = came.map(|it| any_object(it).head.id).map_err(|error| error.full_text());
+            assert_eq!(came, expected.map(str::to_owned).map_err(str::to_owned), "{name}");
         };
         check("DATABASE", Ok("P000001"));
         check("backup", Ok("P000002"));

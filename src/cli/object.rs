@@ -3,9 +3,11 @@
 use clap::Arg;
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::names::display_name;
-use pd_client::{Client, Request, pages};
-use serde_json::{Value, json};
+use pd_client::{Client, Request, Typed};
+use pd_wire::rest::reference::AnyObject;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
 
 use super::dry_run::DryRun;
 use super::error::{CliError, Exit};
@@ -13,17 +15,15 @@ use super::lookup;
 use super::output::{Column, TimeFormat, Tone, escape};
 use super::references::{self, UsedBy};
 use super::session::Session;
-use crate::incidents::view::text;
 
 /// How the objects of a kind are shown and deleted.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Object {
+pub(super) struct Object<T: 'static = serde_json::Value> {
     pub(super) kind: Kind,
-    pub(super) columns: &'static [Column],
+    pub(super) columns: &'static [Column<T>],
     /// Parts that `show` requests in addition.
     pub(super) include: &'static [&'static str],
     /// The text of `show`; [`head`] is its beginning.
-    pub(super) describe: fn(&Value, &TimeFormat) -> String,
+    pub(super) describe: fn(&T, &TimeFormat) -> String,
     /// What prevents a deletion.
     pub(super) used_by: Option<UsedBy>,
 }
@@ -69,9 +69,9 @@ pub(super) fn takes(kind: Kind) -> impl FnOnce(Arg) -> Arg {
     move |name| name.value_name(kind.names().placeholder)
 }
 
-impl Object {
+impl<T: DeserializeOwned> Object<T> {
     /// Without `show`.
-    pub(super) const fn new(kind: Kind, columns: &'static [Column]) -> Self {
+    pub(super) const fn new(kind: Kind, columns: &'static [Column<T>]) -> Self {
         Self { kind, columns, include: &[], describe: |_, _| String::new(), used_by: None }
     }
 
@@ -95,7 +95,7 @@ impl Object {
     ) -> anyhow::Result<Exit> {
         session.out.check_columns(self.columns)?;
         let names = self.kind.names();
-        let found = pages::all(client, request, names.plural).await?;
+        let found = client.all_at::<T>(request, names.plural).await?;
         session.out.allow_pager();
         session.list(names.singular, &found, self.columns, &format!("no {}", names.plural.replace('_', " ")))
     }
@@ -108,7 +108,7 @@ impl Object {
         for part in self.include {
             request = request.with("include[]", *part);
         }
-        let found = client.fetch(&request, names.singular).await?;
+        let found = client.one_at::<T>(&request, names.singular).await?;
         session.out.allow_pager();
         self.print(session, &found, |format| (self.describe)(&found, format))
     }
@@ -117,7 +117,7 @@ impl Object {
     pub(super) fn print(
         &self,
         session: &mut Session,
-        it: &Value,
+        it: &impl Serialize,
         describe: impl FnOnce(&TimeFormat) -> String,
     ) -> anyhow::Result<Exit> {
         let now = session.now();
@@ -127,38 +127,7 @@ impl Object {
 
     /// Deletes an object after its name was confirmed.
     pub(super) async fn delete(&self, session: &mut Session, args: &Deletion) -> anyhow::Result<Exit> {
-        let client = session.client().await?;
-        let it = lookup::find(&client, self.kind, &args.name).await?;
-        let name = display_name(&it).unwrap_or_default();
-        let label = self.kind.names().label;
-        let shown = escape(name);
-        if args.dry.is_set()
-            && let Some(error) = self.in_use_error(&client, &it, "").await
-        {
-            return Err(error.into());
-        }
-        let what = format!("delete the {label} {shown}");
-        if let Some(exit) = args.dry.report(session, self.kind.names().singular, &it, &what)? {
-            return Ok(exit);
-        }
-        let typed = match &args.confirm {
-            Some(typed) => typed.clone(),
-            None if session.out.can_prompt() => {
-                let question =
-                    format!("This deletes the {label} {shown} permanently. Type its name to confirm:");
-                session.out.prompt(&question)?
-            }
-            None => {
-                let message = format!("deleting the {label} {shown} needs a confirmation");
-                return Err(CliError::usage(message, format!("add --confirm '{shown}'")).into());
-            }
-        };
-        if typed != name && typed != text(&it["id"]) {
-            let message = format!("`{}` is not the name of the {label} {shown}", escape(&typed));
-            return Err(CliError::usage(message, "nothing was deleted").into());
-        }
-        self.request_deletion(session, &client, &it).await?;
-        self.print(session, &it, |_| format!("deleted the {label} {shown}"))
+        delete(session, self.kind, self.used_by, args).await
     }
 
     /// Deletes an object without a confirmation, and returns it. `None`: a dry run, which has printed `what`.
@@ -166,12 +135,12 @@ impl Object {
         &self,
         session: &mut Session,
         args: &Removal,
-        what: impl FnOnce(&Value) -> String,
-    ) -> anyhow::Result<Option<Value>> {
+        what: impl FnOnce(&T) -> String,
+    ) -> anyhow::Result<Option<Typed<T>>> {
         let client = session.client().await?;
         let found = self.find_for_removal(session, &client, args, what).await?;
         if let Some(it) = &found {
-            self.request_deletion(session, &client, it).await?;
+            request_deletion(&client, self.kind, self.used_by, &lookup::any_object(it)).await?;
         }
         Ok(found)
     }
@@ -182,40 +151,91 @@ impl Object {
         session: &mut Session,
         client: &Client,
         args: &Removal,
-        what: impl FnOnce(&Value) -> String,
-    ) -> anyhow::Result<Option<Value>> {
-        let it = lookup::find_for_removal(session, client, self.kind, &args.name).await?;
+        what: impl FnOnce(&T) -> String,
+    ) -> anyhow::Result<Option<Typed<T>>> {
+        let it =
+            lookup::read_as::<T>(lookup::find_for_removal(session, client, self.kind, &args.name).await?)?;
         let dry_run = args.dry.report(session, self.kind.names().singular, &it, &what(&it))?;
         Ok(Some(it).filter(|_| dry_run.is_none()))
     }
+}
 
-    async fn request_deletion(&self, session: &Session, client: &Client, it: &Value) -> anyhow::Result<()> {
-        let path = format!("/{}/{}", self.kind.names().plural, text(&it["id"]));
-        let request = Request::command(Method::DELETE, path, json!({})).with_key(session.fresh_key());
-        match client.send(&request).await {
-            Ok(_) => Ok(()),
-            // The server's text does not name the users of the object: PagerDuty's clients compare it.
-            Err(error @ pd_client::Error::Refused { .. }) => {
-                let in_use = self.in_use_error(client, it, &error.to_string()).await;
-                Err(in_use.map_or_else(|| error.into(), Into::into))
-            }
-            Err(error) => Err(error.into()),
-        }
+async fn delete(
+    session: &mut Session,
+    kind: Kind,
+    used_by: Option<UsedBy>,
+    args: &Deletion,
+) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let it = lookup::find(&client, kind, &args.name).await?;
+    let name = it.display_name().unwrap_or_default();
+    let label = kind.names().label;
+    let shown = escape(name);
+    if args.dry.is_set()
+        && let Some(error) = references::in_use_error(&client, kind, used_by, &it, "").await
+    {
+        return Err(error.into());
     }
+    let what = format!("delete the {label} {shown}");
+    if let Some(exit) = args.dry.report(session, kind.names().singular, &it, &what)? {
+        return Ok(exit);
+    }
+    let typed = match &args.confirm {
+        Some(typed) => typed.clone(),
+        None if session.out.can_prompt() => {
+            let question = format!("This deletes the {label} {shown} permanently. Type its name to confirm:");
+            session.out.prompt(&question)?
+        }
+        None => {
+            let message = format!("deleting the {label} {shown} needs a confirmation");
+            return Err(CliError::usage(message, format!("add --confirm '{shown}'")).into());
+        }
+    };
+    if typed != name && typed != it.head.id {
+        let message = format!("`{}` is not the name of the {label} {shown}", escape(&typed));
+        return Err(CliError::usage(message, "nothing was deleted").into());
+    }
+    request_deletion(&client, kind, used_by, &it).await?;
+    session.out.object(
+        kind.names().singular,
+        &it,
+        |_| format!("deleted the {label} {shown}"),
+        session.now(),
+    )?;
+    Ok(Exit::Ok)
+}
 
-    async fn in_use_error(&self, client: &Client, it: &Value, said: &str) -> Option<CliError> {
-        references::in_use_error(client, self.kind, self.used_by.as_ref()?, it, said).await
+async fn request_deletion(
+    client: &Client,
+    kind: Kind,
+    used_by: Option<UsedBy>,
+    it: &AnyObject,
+) -> anyhow::Result<()> {
+    let path = format!("/{}/{}", kind.names().plural, it.head.id);
+    match client.send(&Request::command(Method::DELETE, path, json!({})).with_key(client.fresh_key())).await {
+        Ok(_) => Ok(()),
+        // The server's text does not name the users of the object: PagerDuty's clients compare it.
+        Err(error @ pd_client::Error::Refused { .. }) => {
+            let in_use = references::in_use_error(client, kind, used_by, it, &error.to_string()).await;
+            Err(in_use.map_or_else(|| error.into(), Into::into))
+        }
+        Err(error) => Err(error.into()),
     }
 }
 
 /// The beginning of a description: the name, lines about the object without the empty ones, and the id.
-pub(super) fn head(it: &Value, lines: impl IntoIterator<Item = String>) -> String {
-    let email = it["email"].as_str().map(|email| format!(" <{}>", escape(email))).unwrap_or_default();
-    let mut told = format!("{}{email}\n", title(&escape(text(&it["name"]))));
+pub(super) fn head(
+    id: &str,
+    name: &str,
+    email: Option<&str>,
+    lines: impl IntoIterator<Item = String>,
+) -> String {
+    let email = email.map(|email| format!(" <{}>", escape(email))).unwrap_or_default();
+    let mut told = format!("{}{email}\n", title(&escape(name)));
     for line in lines.into_iter().filter(|line| !line.is_empty()) {
         told += &format!("{line}\n");
     }
-    told + &format!("{}\n\n", Tone::Faint.paint(&format!("id {}", escape(text(&it["id"])))))
+    told + &format!("{}\n\n", Tone::Faint.paint(&format!("id {}", escape(id))))
 }
 
 /// A name or heading in bold.

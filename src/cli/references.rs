@@ -1,40 +1,49 @@
 //! Names what still uses an object that cannot be deleted, where the server only says that something does.
 
 use pd_base::kind::Kind;
-use pd_client::names::{display_name, shorten};
-use pd_client::{Client, Request, pages};
-use serde_json::Value;
+use pd_client::names::shorten;
+use pd_client::{Client, Request};
+use pd_wire::rest::escalation_policy::{EscalationPolicy, EscalationRule};
+use pd_wire::rest::reference::AnyObject;
+use pd_wire::rest::service::Service;
 
 use super::error::CliError;
 use super::output::escape;
-use crate::incidents::view::{items, text};
 
 const LISTED_MAX: usize = 10;
 
 /// The objects that may use those of another kind.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct UsedBy {
-    kind: Kind,
-    /// How such an object uses the one with this id.
-    usages: fn(&Value, &str) -> Vec<Usage>,
-    /// What to do first.
-    hint: &'static str,
+pub(super) enum UsedBy {
+    Policies,
+    Services,
 }
 
-pub(super) const BY_POLICIES: UsedBy = UsedBy {
-    kind: Kind::Policy,
-    usages: levels_with_target,
-    hint: "take it out of the escalation policy first",
-};
+impl UsedBy {
+    /// How such objects use the one with this id.
+    async fn usages(self, client: &Client, id: &str) -> Option<Vec<Usage>> {
+        Some(match self {
+            Self::Policies => {
+                let policies =
+                    client.all::<EscalationPolicy>(&Request::get("/escalation_policies")).await.ok()?;
+                policies.iter().flat_map(|policy| levels_with_target(policy, id)).collect()
+            }
+            Self::Services => {
+                let services = client.all::<Service>(&Request::get("/services")).await.ok()?;
+                let using = services.iter().filter(|service| service.escalation_policy.id == id);
+                using.map(|service| usage(Kind::Service, &service.name)).collect()
+            }
+        })
+    }
 
-pub(super) const BY_SERVICES: UsedBy = UsedBy {
-    kind: Kind::Service,
-    usages: |service, id| {
-        let uses = text(&service["escalation_policy"]["id"]) == id;
-        uses.then(|| usage(Kind::Service, service)).into_iter().collect()
-    },
-    hint: "give the service another escalation policy first",
-};
+    /// What to do first.
+    fn hint(self) -> &'static str {
+        match self {
+            Self::Policies => "take it out of the escalation policy first",
+            Self::Services => "give the service another escalation policy first",
+        }
+    }
+}
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Usage {
@@ -47,37 +56,35 @@ struct Usage {
 pub(super) async fn in_use_error(
     client: &Client,
     kind: Kind,
-    by: &UsedBy,
-    it: &Value,
+    by: Option<UsedBy>,
+    it: &AnyObject,
     said: &str,
 ) -> Option<CliError> {
-    let plural = by.kind.names().plural;
-    let users = pages::all(client, &Request::get(format!("/{plural}")), plural).await.ok()?;
-    let usages: Vec<Usage> = users.iter().flat_map(|user| (by.usages)(user, text(&it["id"]))).collect();
+    let by = by?;
+    let usages = by.usages(client, &it.head.id).await?;
     if usages.iter().all(|usage| said.contains(&usage.name)) {
         return None;
     }
-    Some(describe_usages(kind, it, &usages, by.hint))
+    Some(describe_usages(kind, it.display_name().unwrap_or_default(), &usages, by.hint()))
 }
 
 /// The levels of a policy that have the target `id`.
-fn levels_with_target(policy: &Value, id: &str) -> Vec<Usage> {
-    let pages = |rule: &Value| items(&rule["targets"]).any(|target| text(&target["id"]) == id);
-    let levels = items(&policy["escalation_rules"]).enumerate().filter(|(_, rule)| pages(rule));
+fn levels_with_target(policy: &EscalationPolicy, id: &str) -> Vec<Usage> {
+    let pages = |rule: &EscalationRule| rule.targets.iter().any(|target| target.id == id);
+    let levels = policy.escalation_rules.iter().enumerate().filter(|(_, rule)| pages(rule));
     let at = |(n, _)| {
-        let usage = usage(Kind::Policy, policy);
+        let usage = usage(Kind::Policy, &policy.name);
         Usage { description: format!("{}, level {}", usage.description, n + 1), ..usage }
     };
     levels.map(at).collect()
 }
 
-fn usage(kind: Kind, it: &Value) -> Usage {
-    let name = display_name(it).unwrap_or_default().to_owned();
-    Usage { description: format!("the {} `{}`", kind.names().label, escape(&name)), name }
+fn usage(kind: Kind, name: &str) -> Usage {
+    Usage { name: name.to_owned(), description: format!("the {} `{}`", kind.names().label, escape(name)) }
 }
 
-fn describe_usages(kind: Kind, it: &Value, usages: &[Usage], hint: &str) -> CliError {
-    let name = escape(display_name(it).unwrap_or_default());
+fn describe_usages(kind: Kind, name: &str, usages: &[Usage], hint: &str) -> CliError {
+    let name = escape(name);
     let users = match usages {
         [one] => format!(" {}", one.description),
         _ => {
@@ -90,6 +97,8 @@ fn describe_usages(kind: Kind, it: &Value, usages: &[Usage], hint: &str) -> CliE
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use pd_wire::tolerant;
     use serde_json::json;
 
     use super::*;
@@ -99,17 +108,16 @@ mod tests {
         let policy = json!({"id": "P1", "name": "shop", "escalation_rules": [
             {"targets": [{"id": "PU"}, {"id": "PS"}]}, {"targets": [{"id": "PU"}]}, {"targets": [{"id": "PS"}]},
         ]});
-        let levels = levels_with_target(&policy, "PS");
+        let levels = levels_with_target(&tolerant::read(&policy).unwrap(), "PS");
         let said: Vec<_> = levels.iter().map(|it| it.description.as_str()).collect();
         assert_eq!(said, ["the escalation policy `shop`, level 1", "the escalation policy `shop`, level 3"]);
-        let thing = json!({"id": "PS", "name": "primary"});
         assert_eq!(
-            describe_usages(Kind::Schedule, &thing, &levels[1..], BY_POLICIES.hint).full_text(),
+            describe_usages(Kind::Schedule, "primary", &levels[1..], UsedBy::Policies.hint()).full_text(),
             "the schedule `primary` is used by the escalation policy `shop`, level 3: take it out of the escalation \
              policy first"
         );
-        let many: Vec<_> = (0..12).map(|n| usage(Kind::Service, &json!({"name": n.to_string()}))).collect();
-        let many = describe_usages(Kind::Policy, &thing, &many, "").full_text();
+        let many: Vec<_> = (0..12).map(|n| usage(Kind::Service, &n.to_string())).collect();
+        let many = describe_usages(Kind::Policy, "primary", &many, "").full_text();
         assert!(many.contains("\n  the service `9`\n  and 2 more"), "{many}");
     }
 }

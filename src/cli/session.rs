@@ -13,14 +13,15 @@ use pd_base::time::Timestamp;
 use pd_client::contexts::{self, Context, Contexts, Prompting, TokenSource};
 use pd_client::spool::{self, Entry, FlushResult, Spool};
 use pd_client::token::readable_by_others;
-use pd_client::{Client, Secret, ServerKind, Target, Timeouts, incidents};
+use pd_client::{Client, Secret, ServerKind, Target, Timeouts, Typed};
+use pd_wire::rest::incident::Incident;
 use rustix::fs::Mode;
 use serde_json::Value;
 use url::Url;
 
 use super::error::{CliError, Exit, report};
 use super::global::Global;
-use super::output::{Column, Output};
+use super::output::{Column, Item, Output};
 use crate::incidents::view::count_of;
 
 /// How long to retry an unreachable server.
@@ -96,11 +97,11 @@ impl Session {
     }
 
     /// Prints a list; in text output, `none` if it is empty.
-    pub(super) fn list(
+    pub(super) fn list<T>(
         &mut self,
         kind: &str,
-        items: &[Value],
-        columns: &[Column],
+        items: &[impl Item<T>],
+        columns: &[Column<T>],
         none: &str,
     ) -> anyhow::Result<Exit> {
         let now = self.now();
@@ -369,9 +370,9 @@ pub(super) fn read_stdin() -> anyhow::Result<String> {
 }
 
 /// Finds the incident that an argument names; `-` reads its name from the first line of standard input.
-pub(super) async fn find_incident(client: &Client, given: String) -> anyhow::Result<Value> {
+pub(super) async fn find_incident(client: &Client, given: String) -> anyhow::Result<Typed<Incident>> {
     let name = incident_names(vec![given])?.remove(0);
-    Ok(incidents::find(client, &name).await?)
+    Ok(client.find_incident(&name).await?)
 }
 
 /// Names of incidents: `-` is replaced by the lines of standard input, and `incident/ID` by `ID`.

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use http::Method;
-use pd_client::{Client, Request, pages};
+use pd_client::{Client, Request, Typed};
+use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 
 use crate::error::{CliError, Exit};
@@ -82,8 +83,8 @@ async fn paginate(session: &mut Session, client: &Client, request: &Request) -> 
     // The field with the list is called like the last part of the path.
     let path = request.path.split('?').next().unwrap_or_default();
     let name = path.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
-    let listed = pages::list(client, request, name, ITEMS_MAX).await?;
-    print(session, &Value::Array(listed.items), Format::Jsonl)?;
+    let listed = client.list_at::<IgnoredAny>(request, name, ITEMS_MAX).await?;
+    print(session, &listed.items.into_iter().map(Typed::into_json).collect(), Format::Jsonl)?;
     if listed.more {
         session.out.note(&format!("there are more than {ITEMS_MAX} items: add fields that select fewer"));
     }
@@ -96,7 +97,7 @@ fn print(session: &mut Session, value: &Value, lines: Format) -> anyhow::Result<
     let plain = session.out.is_unchanged();
     match (session.out.format(), value) {
         (Format::Jsonl, Value::Array(items)) if lines == Format::Jsonl && plain => {
-            session.out.list("item", items, &[], now)
+            session.out.list::<Value>("item", items, &[], now)
         }
         (Format::Csv | Format::Name, _) if plain => {
             let hint = "use -o json, jsonl or yaml, --columns with fields, --jq or --template";

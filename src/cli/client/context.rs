@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use pd_client::contexts::{self, Context, Contexts, TokenSource};
 use pd_client::{Secret, Target};
+use serde::Serialize;
 use serde_json::{Value, json};
 use url::Url;
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{field, text};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::{Session, read_stdin};
 
@@ -160,7 +160,7 @@ fn show(session: &mut Session, name: Option<String>) -> anyhow::Result<Exit> {
     let object = object(&target);
     let now = session.now();
     if session.out.is_quiet() {
-        session.out.text(&escape(text(&object["name"])))?;
+        session.out.text(&escape(target.context.as_deref().unwrap_or_default()))?;
         return Ok(Exit::Ok);
     }
     session.out.object("context", &object, |_| describe(&target), now)?;
@@ -196,11 +196,23 @@ fn describe(target: &Target) -> String {
     )
 }
 
-const COLUMNS: [Column; 4] = [
-    column("CURRENT", |it, _| Cell::new(if it["current"] == json!(true) { "*" } else { "" })),
-    column("NAME", |it, _| field(it, "name")),
-    shrinking("URL", |it, _| field(it, "url")),
-    wide("TOKEN", |it, _| field(it, "token_from")),
+/// A context in the list.
+#[derive(Serialize)]
+struct Row {
+    id: String,
+    name: String,
+    /// The first of `urls`.
+    url: Option<String>,
+    urls: Vec<String>,
+    current: bool,
+    token_from: &'static str,
+}
+
+const COLUMNS: [Column<Row>; 4] = [
+    column("CURRENT", |row, _| Cell::new(if row.current { "*" } else { "" })),
+    column("NAME", |row, _| Cell::new(&row.name)),
+    shrinking("URL", |row, _| Cell::optional(&row.url)),
+    wide("TOKEN", |row, _| Cell::new(row.token_from)),
 ];
 
 fn list(session: &mut Session) -> anyhow::Result<Exit> {
@@ -209,19 +221,21 @@ fn list(session: &mut Session) -> anyhow::Result<Exit> {
     let items: Vec<_> = contexts
         .all()
         .map(|context| {
-            json!({
-                "id": context.name,
-                "name": context.name,
-                "url": context.urls.first().map(|url| url.as_str().trim_end_matches('/')),
-                "urls": context.urls.iter().map(|url| url.as_str().trim_end_matches('/')).collect::<Vec<_>>(),
-                "current": Some(&context.name) == current.as_ref(),
-                "token_from": match &context.token {
+            let urls: Vec<_> =
+                context.urls.iter().map(|url| url.as_str().trim_end_matches('/').to_owned()).collect();
+            Row {
+                id: context.name.clone(),
+                name: context.name.clone(),
+                url: urls.first().cloned(),
+                urls,
+                current: Some(&context.name) == current.as_ref(),
+                token_from: match &context.token {
                     Some(TokenSource::Inline(_)) => "the file",
                     Some(TokenSource::File(_)) => "another file",
                     Some(TokenSource::Command(_)) => "a command",
                     None => "nowhere",
                 },
-            })
+            }
         })
         .collect();
     session.out.list("context", &items, &COLUMNS, session.now())?;

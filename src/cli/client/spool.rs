@@ -5,10 +5,12 @@ pub(crate) mod retry;
 use std::time::Duration;
 
 use pd_client::spool::{self, SpooledEvent};
-use serde_json::{Value, json};
+use pd_wire::tolerant;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{count_of, field, text};
+use crate::incidents::view::count_of;
 use crate::output::{Cell, Column, column, shrinking, wide};
 use crate::session::Session;
 
@@ -73,21 +75,61 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
 }
 
-const COLUMNS: [Column; 6] = [
-    column("STATE", |it, _| field(it, "state")),
-    column("SPOOLED", |it, at| {
-        it["spooled_at"].as_str().map(|iso| Cell::new(at.show(iso))).unwrap_or_default()
+/// What an event or a ping says of itself, as it is sent and spooled.
+#[derive(Default, Deserialize)]
+pub(crate) struct EventHead {
+    event_action: String,
+    pub(crate) dedup_key: Option<String>,
+    pub(crate) payload: PayloadHead,
+}
+
+#[derive(Default, Deserialize)]
+pub(crate) struct PayloadHead {
+    pub(crate) summary: String,
+}
+
+impl EventHead {
+    pub(crate) fn of(event: &Value) -> Self {
+        tolerant::read(event).unwrap_or_default()
+    }
+}
+
+/// A file of the spool in the list.
+#[derive(Default, Serialize)]
+struct Row {
+    id: String,
+    state: &'static str,
+    /// Why it was rejected, or is unreadable.
+    reason: Option<String>,
+    #[serde(flatten)]
+    content: Option<Content>,
+    #[serde(skip)]
+    head: EventHead,
+}
+
+#[derive(Serialize)]
+struct Content {
+    context: Option<String>,
+    urls: Vec<String>,
+    spooled_at: String,
+    event: Value,
+}
+
+const COLUMNS: [Column<Row>; 6] = [
+    column("STATE", |row, _| Cell::new(row.state)),
+    column("SPOOLED", |row, at| {
+        Cell::optional(&row.content.as_ref().map(|content| at.show(&content.spooled_at)))
     }),
-    column("ACTION", |it, _| Cell::new(text(&it["event"]["event_action"]))),
-    column("DEDUP KEY", |it, _| Cell::new(text(&it["event"]["dedup_key"]))),
-    shrinking("WHAT", |it, _| Cell::new(describe_event(it))),
-    wide("ID", |it, _| field(it, "id")),
+    column("ACTION", |row, _| Cell::new(&row.head.event_action)),
+    column("DEDUP KEY", |row, _| Cell::optional(&row.head.dedup_key)),
+    shrinking("WHAT", |row, _| Cell::new(describe_event(row))),
+    wide("ID", |row, _| Cell::new(&row.id)),
 ];
 
 /// The summary, or why it was rejected.
-fn describe_event(item: &Value) -> String {
-    let summary = text(&item["event"]["payload"]["summary"]);
-    match item["reason"].as_str() {
+fn describe_event(row: &Row) -> String {
+    let summary = &row.head.payload.summary;
+    match &row.reason {
         Some(reason) if summary.is_empty() => reason.to_owned(),
         Some(reason) => format!("{reason} ({summary})"),
         None => summary.to_owned(),
@@ -104,12 +146,12 @@ fn list(session: &mut Session) -> anyhow::Result<Exit> {
                 (false, true) => "stale",
                 (false, false) => "waiting",
             };
-            json!({
-                "id": file.id, "state": state, "context": entry.context, "urls": entry.urls,
-                "spooled_at": entry.spooled_at.to_iso_millis(), "event": entry.event, "reason": entry.rejected,
-            })
+            let (head, spooled_at) = (EventHead::of(&entry.event), entry.spooled_at.to_iso_millis());
+            let content =
+                Content { context: entry.context, urls: entry.urls, spooled_at, event: entry.event };
+            Row { id: file.id, state, reason: entry.rejected, content: Some(content), head }
         }
-        Err(reason) => json!({"id": file.id, "state": "unreadable", "reason": reason}),
+        Err(reason) => Row { id: file.id, state: "unreadable", reason: Some(reason), ..Row::default() },
     };
     let waiting = spool.list()?.into_iter().map(|file| item(file, false));
     let rejected = spool.rejected()?.into_iter().map(|file| item(file, true));

@@ -6,7 +6,7 @@ use pd_client::Request;
 use serde_json::Value;
 
 use crate::error::Exit;
-use crate::incidents::view::{field, items, summary, text, time_cell};
+use crate::loose::{field, items, summary, text, time_cell};
 use crate::output::{Cell, Column, TimeFormat, column, shrinking};
 use crate::session::Session;
 use crate::time_args::{Direction, ZoneArgs};

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::{field, names, text, time_cell};
 use crate::lookup;
+use crate::loose::{field, names, text, time_cell};
 use crate::object::{Deletion, NamePart, Object, takes};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
@@ -141,7 +141,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let now = session.now();
     let mut token = json!({"label": args.label});
     if let Some(user) = &args.user {
-        token["user"] = lookup::reference(Kind::User, lookup::id(&client, Kind::User, user).await?);
+        token["user"] = crate::loose::reference(Kind::User, lookup::id(&client, Kind::User, user).await?);
     }
     if args.agent {
         token["scope"] = "agent".into();

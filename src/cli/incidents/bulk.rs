@@ -1,8 +1,8 @@
 //! Bulk options of `pd ack`, `pd resolve` and `pd snooze`: all open incidents, or those of a service.
 
 use pd_base::kind::Kind;
-use pd_client::{Client, Request, pages};
-use serde_json::Value;
+use pd_client::{Client, Request, Typed};
+use pd_wire::rest::incident::{Incident, IncidentStatus};
 
 use super::change_status::{BulkResult, TargetStatus};
 use super::view::{self, count_of};
@@ -52,7 +52,7 @@ pub(crate) async fn run(
     let request = request(&client, goal, &bulk).await?;
     let mut result = BulkResult::new(dry_run);
     if dry_run {
-        let found = pages::list(&client, &request, "incidents", ROUND_SIZE).await?;
+        let found = client.list::<Incident>(&request, ROUND_SIZE).await?;
         if session.out.is_prose() {
             let more = if found.more { "more than " } else { "" };
             session.out.text(&format!(
@@ -65,10 +65,9 @@ pub(crate) async fn run(
         return session.list("incident", &found.items, &view::INCIDENT_COLUMNS, "no incidents");
     }
     for round in 0..ROUNDS_MAX {
-        let found = pages::list(&client, &request, "incidents", ROUND_SIZE).await?;
-        let new = |incident: &&Value| !result.failed.iter().any(|id| *id == view::text(&incident["id"]));
-        let ids: Vec<String> =
-            found.items.iter().filter(new).map(|it| view::text(&it["id"]).to_owned()).collect();
+        let found = client.list::<Incident>(&request, ROUND_SIZE).await?;
+        let ids = found.items.into_iter().map(|incident| incident.into_inner().head.id);
+        let ids: Vec<String> = ids.filter(|id| !result.failed.contains(id)).collect();
         if ids.is_empty() {
             break;
         }
@@ -127,7 +126,9 @@ async fn change(
 
 fn print_result(session: &mut Session, goal: TargetStatus, mut result: BulkResult) -> anyhow::Result<Exit> {
     // Others may have resolved some before they could be changed.
-    let is_over = |it: &Value| goal != TargetStatus::Resolved && it["status"] == "resolved";
+    let is_over = |incident: &Typed<Incident>| {
+        goal != TargetStatus::Resolved && incident.status == IncidentStatus::Resolved
+    };
     let (over, done): (Vec<_>, Vec<_>) = result.done.into_iter().partition(is_over);
     result.done = done;
     if session.out.is_prose() {

@@ -1,11 +1,11 @@
 //! `pd assign`, `pd escalate`, `pd urgency` and `pd priority`: change open incidents.
 
 use pd_base::kind::Kind;
-use pd_client::incidents;
-use serde_json::{Value, json};
+use pd_wire::rest::incident::{self, Incident, IncidentStatus, IncidentUpdate, NewAssignment};
+use pd_wire::rest::reference::ReferenceInput;
 
 use super::change_status::{self, BulkResult, IncidentArgs};
-use super::view::{self, text};
+use super::view;
 use crate::error::{CliError, Exit};
 use crate::lookup;
 use crate::session::{Session, incident_names};
@@ -36,11 +36,14 @@ pub(crate) async fn assign(session: &mut Session, args: Assign) -> anyhow::Resul
     let client = session.client().await?;
     let fields = if let Some(policy) = &args.policy {
         let id = lookup::id(&client, Kind::Policy, policy).await?;
-        json!({"escalation_policy": lookup::reference(Kind::Policy, id)})
+        IncidentUpdate {
+            escalation_policy: Some(ReferenceInput::new(Kind::Policy, id)),
+            ..IncidentUpdate::default()
+        }
     } else {
         let users = lookup::ids(&client, Kind::User, &args.to).await?.into_iter();
-        let assignee = |id| json!({"assignee": lookup::reference(Kind::User, id)});
-        json!({"assignments": users.map(assignee).collect::<Vec<_>>()})
+        let assignee = |id| NewAssignment { assignee: ReferenceInput::new(Kind::User, id) };
+        IncidentUpdate { assignments: Some(users.map(assignee).collect()), ..IncidentUpdate::default() }
     };
     change(session, args.of, |_| fields.clone(), "assigned").await
 }
@@ -70,9 +73,9 @@ pub(crate) async fn escalate(session: &mut Session, args: Escalate) -> anyhow::R
         let message = "PagerDuty does not report an incident's level";
         return Err(CliError::usage(message, "choose the level with --level").into());
     }
-    let level = |incident: &Value| {
-        let next = incident["current_escalation_level"].as_u64().unwrap_or(0) + 1;
-        json!({"escalation_level": args.level.map_or(next, u64::from)})
+    let level = |incident: &Incident| IncidentUpdate {
+        escalation_level: Some(args.level.unwrap_or(incident.current_escalation_level.saturating_add(1))),
+        ..IncidentUpdate::default()
     };
     change(session, args.of, level, "escalated").await
 }
@@ -96,7 +99,8 @@ pub(crate) struct Urgency {
 }
 
 pub(crate) async fn urgency(session: &mut Session, args: Urgency) -> anyhow::Result<Exit> {
-    let fields = json!({"urgency": args.urgency});
+    let urgency = if args.urgency == "high" { incident::Urgency::High } else { incident::Urgency::Low };
+    let fields = IncidentUpdate { urgency: Some(urgency), ..IncidentUpdate::default() };
     change(session, args.of, |_| fields.clone(), "changed").await
 }
 
@@ -118,19 +122,18 @@ pub(crate) struct Priority {
 
 pub(crate) async fn priority(session: &mut Session, args: Priority) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let fields = if args.priority == "none" {
-        json!({"priority": null})
-    } else {
-        let id = lookup::id(&client, Kind::Priority, &args.priority).await?;
-        json!({"priority": lookup::reference(Kind::Priority, id)})
+    let priority = match args.priority.as_str() {
+        "none" => None,
+        name => Some(ReferenceInput::new(Kind::Priority, lookup::id(&client, Kind::Priority, name).await?)),
     };
+    let fields = IncidentUpdate { priority: Some(priority), ..IncidentUpdate::default() };
     change(session, args.of, |_| fields.clone(), "changed").await
 }
 
 async fn change(
     session: &mut Session,
     args: IncidentArgs,
-    fields: impl Fn(&Value) -> Value,
+    fields: impl Fn(&Incident) -> IncidentUpdate,
     did: &str,
 ) -> anyhow::Result<Exit> {
     let names = incident_names(args.incidents)?;
@@ -141,20 +144,15 @@ async fn change(
     for (name, found) in names.iter().zip(change_status::find_all(&client, &names).await) {
         match found {
             Err(error) => result.record_failure(session, name, error),
-            Ok(incident) if incident["status"] == "resolved" => {
+            Ok(incident) if incident.status == IncidentStatus::Resolved => {
                 result.record_failure(session, name, CliError::failed(format!("{name} is resolved already")));
             }
             Ok(incident) if result.dry_run => result.done.push(incident),
-            Ok(incident) => {
-                let mut change = fields(&incident);
-                change["id"] = incident["id"].clone();
-                change["type"] = "incident_reference".into();
-                changes.push(change);
-            }
+            Ok(incident) => changes.push(change_status::update_of(&incident.head.id, fields(&incident))),
         }
     }
-    let submit = async |changes: &[Value]| incidents::change(&client, changes).await;
-    result.change(session, &changes, |change| text(&change["id"]), submit).await?;
+    let submit = async |changes: &[IncidentUpdate]| client.change_incidents(changes).await;
+    result.change(session, &changes, |change| change.id.as_deref().unwrap_or_default(), submit).await?;
     print(session, &result, did)?;
     Ok(result.exit(false, false))
 }

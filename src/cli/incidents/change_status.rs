@@ -1,8 +1,8 @@
 //! Finds incidents and changes their status, for `pd ack`, `pd resolve`, `pd snooze` and `pd unack`.
 
 use futures_util::StreamExt as _;
-use pd_client::{Client, incidents};
-use serde_json::{Value, json};
+use pd_client::{Client, Typed};
+use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
 
 use super::view;
 use crate::dry_run::DryRun;
@@ -49,32 +49,34 @@ impl TargetStatus {
         client: &Client,
         ids: &[&str],
         if_open: bool,
-    ) -> Result<Vec<Value>, pd_client::Error> {
-        if let Self::Snoozed(seconds) = self {
-            return incidents::snooze(client, ids, seconds, if_open).await;
-        }
-        let status = self.status();
-        let change = |id: &&str| {
-            let mut change = json!({"id": id, "type": "incident_reference", "status": status});
-            if if_open && !client.target().is_pagerduty() {
-                change["if_open"] = true.into();
-            }
-            change
+    ) -> Result<Vec<Typed<Incident>>, pd_client::Error> {
+        let status = match self {
+            Self::Snoozed(seconds) => return client.snooze_incidents(ids, seconds, if_open).await,
+            Self::Acknowledged => IncidentStatus::Acknowledged,
+            Self::Resolved => IncidentStatus::Resolved,
+            Self::Triggered => IncidentStatus::Triggered,
         };
-        incidents::change(client, &ids.iter().map(change).collect::<Vec<_>>()).await
+        let if_open = if_open && !client.target().is_pagerduty();
+        let fields = IncidentUpdate { status: Some(status), if_open, ..IncidentUpdate::default() };
+        client.change_incidents(&ids.iter().map(|id| update_of(id, fields.clone())).collect::<Vec<_>>()).await
     }
 
-    fn check(self, incident: &Value) -> StatusCheck {
-        match (self, incident["status"].as_str().unwrap_or_default()) {
-            (Self::Acknowledged, "acknowledged")
-            | (Self::Resolved, "resolved")
-            | (Self::Triggered, "triggered") => StatusCheck::Unchanged,
-            (Self::Acknowledged | Self::Snoozed(_) | Self::Triggered, "resolved") => {
+    fn check(self, incident: &Incident) -> StatusCheck {
+        match (self, incident.status.known()) {
+            (Self::Acknowledged, Some(IncidentStatus::Acknowledged))
+            | (Self::Resolved, Some(IncidentStatus::Resolved))
+            | (Self::Triggered, Some(IncidentStatus::Triggered)) => StatusCheck::Unchanged,
+            (Self::Acknowledged | Self::Snoozed(_) | Self::Triggered, Some(IncidentStatus::Resolved)) => {
                 StatusCheck::AlreadyResolved
             }
             _ => StatusCheck::Change,
         }
     }
+}
+
+/// A change of the incident with this id, as one of several in a request.
+pub(crate) fn update_of(id: &str, fields: IncidentUpdate) -> IncidentUpdate {
+    IncidentUpdate { id: Some(id.to_owned()), kind: Some("incident_reference".to_owned()), ..fields }
 }
 
 enum StatusCheck {
@@ -98,9 +100,9 @@ pub(crate) struct BulkResult {
     /// Print changes without making them.
     pub(crate) dry_run: bool,
     /// Changed incidents, in their new state.
-    pub(crate) done: Vec<Value>,
+    pub(crate) done: Vec<Typed<Incident>>,
     /// Incidents that already had the status.
-    pub(crate) unchanged: Vec<Value>,
+    pub(crate) unchanged: Vec<Typed<Incident>>,
     /// Names of the incidents that could not be changed.
     pub(crate) failed: Vec<String>,
     /// Exit code of the first failure.
@@ -142,7 +144,7 @@ impl BulkResult {
         session: &mut Session,
         changes: &[T],
         name: impl Fn(&T) -> &str,
-        submit: impl AsyncFn(&[T]) -> Result<Vec<Value>, pd_client::Error>,
+        submit: impl AsyncFn(&[T]) -> Result<Vec<Typed<Incident>>, pd_client::Error>,
     ) -> Result<(), pd_client::Error> {
         match submit(changes).await {
             Err(pd_client::Error::Refused { .. } | pd_client::Error::NotFound { .. })
@@ -182,8 +184,11 @@ fn contains_word(text: &str, name: &str) -> bool {
 }
 
 /// Finds incidents by name, several at once; the results are in the order of `names`.
-pub(crate) async fn find_all(client: &Client, names: &[String]) -> Vec<Result<Value, pd_client::Error>> {
-    futures_util::stream::iter(names.iter().map(|name| incidents::find(client, name)))
+pub(crate) async fn find_all(
+    client: &Client,
+    names: &[String],
+) -> Vec<Result<Typed<Incident>, pd_client::Error>> {
+    futures_util::stream::iter(names.iter().map(|name| client.find_incident(name)))
         .buffered(CONCURRENT_LOOKUPS)
         .collect()
         .await
@@ -212,16 +217,16 @@ pub(crate) async fn change_all(
     session: &mut Session,
     client: &Client,
     goal: TargetStatus,
-    found: Vec<(String, Result<Value, pd_client::Error>)>,
+    found: Vec<(String, Result<Typed<Incident>, pd_client::Error>)>,
     result: &mut BulkResult,
 ) {
-    let mut open: Vec<Value> = Vec::new();
+    let mut open: Vec<Typed<Incident>> = Vec::new();
     for (name, answer) in found {
         match answer {
             Err(error) => result.record_failure(session, &name, error),
             // Two names may lead to the same incident.
             Ok(incident)
-                if open.iter().chain(&result.unchanged).any(|other| other["id"] == incident["id"]) => {}
+                if open.iter().chain(&result.unchanged).any(|other| other.head.id == incident.head.id) => {}
             Ok(incident) => match goal.check(&incident) {
                 StatusCheck::Change => open.push(incident),
                 StatusCheck::Unchanged => result.unchanged.push(incident),
@@ -239,7 +244,7 @@ pub(crate) async fn change_all(
         result.done.extend(open);
         return;
     }
-    let ids: Vec<_> = open.iter().filter_map(|incident| incident["id"].as_str()).collect();
+    let ids: Vec<_> = open.iter().map(|incident| incident.head.id.as_str()).collect();
     if ids.is_empty() {
         return;
     }
@@ -261,7 +266,7 @@ pub(crate) fn print(session: &mut Session, result: &BulkResult, goal: TargetStat
         text += &format!("would {} {}\n", goal.verb(), view::headline(incident));
     }
     for incident in result.done.iter().filter(|_| !result.dry_run) {
-        let until = incident["snoozed_until"].as_str().filter(|_| matches!(goal, TargetStatus::Snoozed(_)));
+        let until = incident.snoozed_until.as_ref().filter(|_| matches!(goal, TargetStatus::Snoozed(_)));
         let until = until.map(|until| format!(" until {}", time_args::zoned_time(until))).unwrap_or_default();
         text += &format!("{} {}{until}\n", goal.status(), view::headline(incident));
     }
@@ -272,14 +277,13 @@ pub(crate) fn print(session: &mut Session, result: &BulkResult, goal: TargetStat
 }
 
 /// `already acknowledged by ann 3m ago`.
-fn describe_unchanged(incident: &Value, goal: TargetStatus, moment: &TimeFormat) -> String {
-    let acknowledgement = incident["acknowledgements"].as_array().and_then(|all| all.last());
-    let (who, when) = match (goal, acknowledgement) {
-        (TargetStatus::Acknowledged, Some(last)) => (&last["acknowledger"], &last["at"]),
-        _ => (&incident["last_status_change_by"], &incident["last_status_change_at"]),
+fn describe_unchanged(incident: &Incident, goal: TargetStatus, moment: &TimeFormat) -> String {
+    let (who, when) = match (goal, incident.acknowledgements.last()) {
+        (TargetStatus::Acknowledged, Some(last)) => (last.acknowledger.summary.as_deref(), &last.at),
+        _ => (view::changed_by(incident), &incident.last_status_change_at),
     };
-    let who = who["summary"].as_str().map(|who| format!(" by {}", crate::output::escape(who)));
-    let when = when.as_str().map(|when| format!(" {}", moment.phrase(when)));
+    let who = who.map(|who| format!(" by {}", crate::output::escape(who)));
+    let when = (!when.is_empty()).then(|| format!(" {}", moment.phrase(when)));
     format!("already {}{}{}", goal.status(), who.unwrap_or_default(), when.unwrap_or_default())
 }
 

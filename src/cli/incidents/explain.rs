@@ -1,9 +1,8 @@
 //! `pd explain`: explains why users were or were not paged.
 
 use pd_client::{Request, times};
-use serde_json::{Value, json};
+use pd_wire::rest::analysis::Explanation;
 
-use super::view::{items, text};
 use crate::error::Exit;
 use crate::output::{TimeFormat, Tone, escape};
 use crate::session::{Session, find_incident};
@@ -29,33 +28,30 @@ pub(crate) struct Args {
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
-    let path = format!("/incidents/{}/explanation", text(&incident["id"]));
-    let explanation = client.fetch(&Request::get(path), "explanation").await?;
+    let path = format!("/incidents/{}/explanation", incident.head.id);
+    let explanation = client.one::<Explanation>(&Request::get(path)).await?;
     let now = session.now();
     session.out.object("explanation", &explanation, |moment| describe(&explanation, moment), now)?;
     Ok(Exit::Ok)
 }
 
-fn describe(explanation: &Value, moment: &TimeFormat) -> String {
-    let mut lines =
-        vec![escape(&times::format_times(text(&explanation["summary"]), time_args::sentence_time))];
-    for person in items(&explanation["people"]) {
-        let (word, tone) = match (person["paged"] == json!(true), person["told"] == json!(true)) {
+fn describe(explanation: &Explanation, moment: &TimeFormat) -> String {
+    let sentence = |text: &str| escape(&times::format_times(text, time_args::sentence_time));
+    let mut lines = vec![sentence(&explanation.summary)];
+    for person in &explanation.people {
+        let (word, tone) = match (person.paged, person.told) {
             (_, true) => ("paged and notified", Tone::Good),
             (true, false) => ("paged, not notified", Tone::Bad),
             (false, false) => ("not paged", Tone::Faint),
         };
-        lines.push(format!("\n{}: {}", escape(text(&person["user"]["summary"])), tone.paint(word)));
-        for reason in items(&person["reasons"]) {
-            let when = reason["at"].as_str().map_or_else(|| "now".to_owned(), |at| moment.show(at));
-            lines.push(format!(
-                "  {when}  {}",
-                escape(&times::format_times(text(&reason["summary"]), time_args::sentence_time))
-            ));
+        lines.push(format!("\n{}: {}", escape(person.user.name()), tone.paint(word)));
+        for reason in &person.reasons {
+            let when = reason.at.as_ref().map_or_else(|| "now".to_owned(), |at| moment.show(at));
+            lines.push(format!("  {when}  {}", sentence(&reason.summary)));
         }
     }
-    if let Some(more) = explanation["more"].as_u64().filter(|more| *more > 0) {
-        lines.push(format!("\nand {more} more people"));
+    if explanation.more > 0 {
+        lines.push(format!("\nand {} more people", explanation.more));
     }
     lines.join("\n")
 }

@@ -6,15 +6,14 @@ mod seen;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use serde_json::Value;
+use pd_base::time::Timestamp;
+use pd_client::stream::{Change, StreamFollower, StreamUpdate};
+use pd_client::{Client, Error, Typed};
+use pd_wire::rest::incident::Incident;
+use pd_wire::rest::log_entry::LogEntry;
 
 use self::poll::Poller;
 pub(crate) use self::seen::SeenIds;
-use pd_base::time::Timestamp;
-use pd_client::stream::{Change, StreamFollower, StreamUpdate};
-use pd_client::{Client, Error};
-
-use super::view::text;
 use crate::output::{Cell, TimeFormat, escape};
 use crate::time_args;
 
@@ -38,9 +37,9 @@ pub(crate) enum Update {
     /// The current state is complete.
     Synced,
     /// An incident in its current state.
-    Incident(Value),
+    Incident(Box<Typed<Incident>>),
     /// A timeline entry.
-    Entry(Value),
+    Entry(Box<Typed<LogEntry>>),
     Connection(ConnectionChange),
 }
 
@@ -145,7 +144,7 @@ impl Updates {
     }
 
     fn handle_change(&mut self, change: Change) {
-        let is_wanted = |id: &Value| self.filter.incident_id.as_ref().is_none_or(|wanted| text(id) == wanted);
+        let is_wanted = |id: &str| self.filter.incident_id.as_ref().is_none_or(|wanted| id == wanted);
         let news = match change {
             Change::Hello(hello) => {
                 self.began = self.began.or_else(|| Timestamp::parse(&hello.at));
@@ -153,12 +152,12 @@ impl Updates {
                 (!hello.resumed).then_some(Update::Reset)
             }
             Change::Synced => Some(Update::Synced),
-            Change::Incident(incident) => Some(incident.into_json())
-                .filter(|incident| self.filter.incidents && is_wanted(&incident["id"]))
-                .map(Update::Incident),
-            Change::LogEntry(entry) => Some(entry.into_json())
-                .filter(|entry| self.filter.entries && is_wanted(&entry["incident"]["id"]))
-                .map(Update::Entry),
+            Change::Incident(incident) => {
+                (self.filter.incidents && is_wanted(&incident.head.id)).then_some(Update::Incident(incident))
+            }
+            Change::LogEntry(entry) => {
+                (self.filter.entries && is_wanted(&entry.incident.id)).then_some(Update::Entry(entry))
+            }
             Change::IncidentGone(_)
             | Change::Oncalls(_)
             | Change::Services(_)
@@ -171,9 +170,9 @@ impl Updates {
 }
 
 /// A time in a list: the time of day for people, exact for programs.
-pub(crate) fn time_cell(value: &Value, moment: &TimeFormat) -> Cell {
-    match Timestamp::parse(text(value)) {
+pub(crate) fn time_cell(iso: &str, moment: &TimeFormat) -> Cell {
+    match Timestamp::parse(iso) {
         Some(at) if moment.relative => Cell::new(time_args::local_time(at, moment.now)),
-        _ => Cell::new(text(value)),
+        _ => Cell::new(iso),
     }
 }

@@ -1,10 +1,11 @@
 //! `pd link`: adds a link to an incident.
 
 use http::Method;
-use pd_client::incidents;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::link::{Link, LinkCreate};
 use serde_json::json;
 
-use super::view::{self, text};
+use super::view;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::output::escape;
@@ -34,13 +35,13 @@ pub(crate) struct Args {
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
-    let path = format!("/incidents/{}/links", text(&incident["id"]));
-    let body = json!({"link": {"href": args.href, "text": args.text}});
-    let what = format!("link {} to {}", escape(&args.href), view::headline(&incident));
-    if let Some(exit) = args.dry.report(session, "link", &body["link"], &what)? {
+    let path = format!("/incidents/{}/links", incident.head.id);
+    let new = LinkCreate { href: args.href, text: args.text };
+    let what = format!("link {} to {}", escape(&new.href), view::headline(&incident));
+    if let Some(exit) = args.dry.report(session, "link", &new, &what)? {
         return Ok(exit);
     }
-    let link = incidents::submit(&client, Method::POST, &path, body, "link").await?;
+    let link = client.submit::<Link>(Method::POST, &path, json!(One(new))).await?;
     let now = session.now();
     session.out.object("link", &link, |_| format!("linked to {}", view::headline(&incident)), now)?;
     Ok(Exit::Ok)

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Request, pages};
+use pd_client::Request;
+use pd_wire::rest::incident::Incident;
 
 use super::view;
 use crate::error::Exit;
@@ -133,7 +134,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if args.watch {
         return live::run(session, &client, &request, live).await;
     }
-    let listed = pages::list(&client, &request, "incidents", args.limit as usize).await?;
+    let listed = client.list::<Incident>(&request, args.limit as usize).await?;
     session.out.allow_pager();
     session.out.list("incident", &listed.items, &view::INCIDENT_COLUMNS, now)?;
     if listed.items.is_empty() && session.out.is_text() {

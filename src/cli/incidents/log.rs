@@ -1,11 +1,10 @@
 //! `pd log`: an incident's timeline.
 
-use pd_client::pages::{self, PagedItems};
-use pd_client::{Client, Request};
-use serde_json::Value;
+use pd_client::{Client, Listed, Request, Typed};
+use pd_wire::rest::log_entry::LogEntry;
 
 use super::follow::{self, SeenIds, Update, UpdateFilter, Updates};
-use super::view::{self, field, summary, text};
+use super::view;
 use crate::error::Exit;
 use crate::output::{Cell, Column, column, shrinking, wide};
 use crate::session::{Session, find_incident};
@@ -28,17 +27,17 @@ const ENTRIES_OF_ALL: u32 = 10;
 const MISSED_MAX: usize = 1_000;
 
 /// Columns of followed entries.
-pub(crate) const FOLLOW_COLUMNS: [Column; 5] = [
-    column("WHEN", |it, moment| follow::time_cell(&it["created_at"], moment)),
-    column("INCIDENT", |it, _| Cell::new(incident_number(it))),
-    shrinking("WHAT", |it, moment| Cell::new(view::entry_text(it, moment))),
-    wide("WHO", |it, _| summary(&it["agent"])),
-    wide("ID", |it, _| field(it, "id")),
+pub(crate) const FOLLOW_COLUMNS: [Column<LogEntry>; 5] = [
+    column("WHEN", |entry, moment| follow::time_cell(&entry.created_at, moment)),
+    column("INCIDENT", |entry, _| Cell::new(incident_number(entry))),
+    shrinking("WHAT", |entry, moment| Cell::new(view::entry_text(entry, moment))),
+    wide("WHO", |entry, _| Cell::new(entry.agent.name())),
+    wide("ID", |entry, _| Cell::new(&entry.head.id)),
 ];
 
 /// `#12`, the beginning of an incident's summary.
-fn incident_number(entry: &Value) -> &str {
-    let summary = text(&entry["incident"]["summary"]);
+fn incident_number(entry: &LogEntry) -> &str {
+    let summary = entry.incident.name();
     let number = summary.strip_prefix('[').and_then(|rest| rest.split_once(']'));
     number.map_or(summary, |(number, _)| number)
 }
@@ -61,7 +60,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let id = match args.incident {
-        Some(name) => Some(text(&find_incident(&client, name).await?["id"]).to_owned()),
+        Some(name) => Some(find_incident(&client, name).await?.into_inner().head.id),
         None => None,
     };
     let limit =
@@ -84,8 +83,8 @@ pub(crate) async fn latest(
     client: &Client,
     id: Option<&str>,
     limit: usize,
-) -> Result<PagedItems, pd_client::Error> {
-    pages::list(client, &request(id), "log_entries", limit).await
+) -> Result<Listed<LogEntry>, pd_client::Error> {
+    client.list(&request(id), limit).await
 }
 
 fn request(id: Option<&str>) -> Request {
@@ -142,22 +141,20 @@ impl PrintedEntries {
         client: &Client,
         id: Option<&str>,
         limit: usize,
-    ) -> Result<Vec<Value>, pd_client::Error> {
+    ) -> Result<Vec<Typed<LogEntry>>, pd_client::Error> {
         let mut listed = match &self.newest {
             None => latest(client, id, limit).await?,
-            Some(newest) => {
-                pages::list(client, &request(id).with("since", newest), "log_entries", MISSED_MAX).await?
-            }
+            Some(newest) => client.list(&request(id).with("since", newest), MISSED_MAX).await?,
         };
         listed.items.reverse();
         Ok(listed.items)
     }
 
-    fn print(&mut self, session: &mut Session, entry: &Value) -> anyhow::Result<()> {
-        if !self.seen.add(text(&entry["id"])) {
+    fn print(&mut self, session: &mut Session, entry: &Typed<LogEntry>) -> anyhow::Result<()> {
+        if !self.seen.add(&entry.head.id) {
             return Ok(());
         }
-        let at = text(&entry["created_at"]);
+        let at = entry.created_at.as_str();
         if self.newest.as_deref().is_none_or(|newest| newest < at) {
             self.newest = Some(at.to_owned());
         }

@@ -1,11 +1,11 @@
 //! `pd merge`: merges incidents into one.
 
 use http::Method;
-use pd_client::incidents;
-use serde_json::{Value, json};
+use pd_wire::rest::incident::Incident;
+use serde_json::json;
 
 use super::change_status::{self, IncidentArgs};
-use super::view::{self, text};
+use super::view;
 use crate::error::Exit;
 use crate::session::{Session, incident_names};
 
@@ -32,7 +32,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let names = incident_names(args.of.incidents)?;
     let client = session.client().await?;
-    let into = incidents::find(&client, &args.into).await?;
+    let into = client.find_incident(&args.into).await?;
     let mut found = Vec::new();
     for source in change_status::find_all(&client, &names).await {
         found.push(source?);
@@ -41,12 +41,12 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if let Some(exit) = args.of.dry.report(session, "incident", &into, &what)? {
         return Ok(exit);
     }
-    let reference = |it: &Value| json!({"id": it["id"], "type": "incident_reference"});
-    let sources: Vec<_> = found.iter().map(reference).collect();
+    let sources: Vec<_> =
+        found.iter().map(|source| json!({"id": source.head.id, "type": "incident_reference"})).collect();
     let count = sources.len();
-    let path = format!("/incidents/{}/merge", text(&into["id"]));
+    let path = format!("/incidents/{}/merge", into.head.id);
     let body = json!({"source_incidents": sources});
-    let merged = incidents::submit(&client, Method::PUT, &path, body, "incident").await?;
+    let merged = client.submit::<Incident>(Method::PUT, &path, body).await?;
     let now = session.now();
     let describe = |_: &_| format!("merged {count} into {}", view::headline(&merged));
     session.out.object("incident", &merged, describe, now)?;

@@ -1,10 +1,9 @@
 //! `pd message preview`: shows what messages about an incident say.
 
-use pd_client::Request;
+use pd_client::{Request, Typed};
 use pd_domain::channel::Channel;
-use serde_json::Value;
+use pd_wire::rest::message_preview::MessagePreview;
 
-use super::view::{items, text};
 use crate::error::Exit;
 use crate::output::escape_lines;
 use crate::session::{Session, find_incident};
@@ -50,25 +49,25 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let Command::Preview(args) = args.command;
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
-    let path = format!("/incidents/{}/message_preview", text(&incident["id"]));
+    let path = format!("/incidents/{}/message_preview", incident.head.id);
     let channels = args.channel.iter().map(|channel| channel.name());
     let request = channels.fold(Request::get(path), |request, channel| request.with("channel", channel));
-    let previews = client.fetch(&request, "message_previews").await?;
+    let previews = client.many::<MessagePreview>(&request).await?;
     let now = session.now();
     session.out.object("message_previews", &previews, |_| describe(&previews), now)?;
     Ok(Exit::Ok)
 }
 
-fn describe(previews: &Value) -> String {
+fn describe(previews: &[Typed<MessagePreview>]) -> String {
     let bold = anstyle::Style::new().bold();
-    let one = |preview: &Value| {
-        let subject = preview["subject"].as_str().map(|subject| format!("{}\n\n", escape_lines(subject)));
+    let one = |preview: &Typed<MessagePreview>| {
+        let subject = preview.subject.as_ref().map(|subject| format!("{}\n\n", escape_lines(subject)));
         format!(
             "{bold}{}{bold:#}\n{}{}\n",
-            text(&preview["channel"]),
+            preview.channel,
             subject.unwrap_or_default(),
-            escape_lines(text(&preview["text"]).trim_end())
+            escape_lines(preview.text.trim_end())
         )
     };
-    items(previews).map(one).collect::<Vec<_>>().join("\n")
+    previews.iter().map(one).collect::<Vec<_>>().join("\n")
 }

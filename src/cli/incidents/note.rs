@@ -1,10 +1,12 @@
 //! `pd note`: adds, edits or deletes a note.
 
 use http::Method;
-use pd_client::{Request, incidents};
+use pd_client::Request;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::note::NoteCreate;
 use serde_json::json;
 
-use super::view::{self, text};
+use super::view;
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::session::{Session, find_incident, read_stdin};
@@ -53,20 +55,19 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
-    let id = text(&incident["id"]);
+    let (id, new) = (&incident.head.id, NoteCreate { content: content.to_owned() });
     let what = match &args.edit {
         None => format!("add a note to {}", view::headline(&incident)),
         Some(_) => format!("edit a note on {}", view::headline(&incident)),
     };
-    if let Some(exit) = args.dry.report(session, "note", &json!({"content": content}), &what)? {
+    if let Some(exit) = args.dry.report(session, "note", &new, &what)? {
         return Ok(exit);
     }
     let note = match &args.edit {
-        None => incidents::add_note(&client, id, content).await?,
+        None => client.add_note(id, content).await?,
         Some(note) => {
             let path = format!("/incidents/{id}/notes/{note}");
-            let body = json!({"note": {"content": content}});
-            incidents::submit(&client, Method::PUT, &path, body, "note").await?
+            client.submit(Method::PUT, &path, json!(One(new))).await?
         }
     };
     let now = session.now();
@@ -82,7 +83,7 @@ async fn delete(session: &mut Session, incident: String, note: &str, dry: DryRun
     if let Some(exit) = dry.report(session, "note", &gone, &what)? {
         return Ok(exit);
     }
-    let path = format!("/incidents/{}/notes/{note}", text(&incident["id"]));
+    let path = format!("/incidents/{}/notes/{note}", incident.head.id);
     client.send(&Request::command(Method::DELETE, path, json!({})).with_key(client.fresh_key())).await?;
     let now = session.now();
     session.out.object("note", &gone, |_| format!("deleted a note on {}", view::headline(&incident)), now)?;

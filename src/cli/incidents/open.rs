@@ -2,10 +2,10 @@
 
 use std::process::{Command, Stdio};
 
-use serde_json::Value;
+use pd_wire::rest::incident::Incident;
 
 use super::change_status;
-use super::view::{self, text};
+use super::view;
 use crate::error::{CliError, Exit};
 use crate::output::escape;
 use crate::session::{Session, env, incident_names};
@@ -51,7 +51,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             session.out.note(&format!("opened {} in the browser", view::headline(incident)));
         } else {
             let now = session.now();
-            let object = serde_json::json!({"id": incident["id"], "html_url": url, "opened": opened});
+            let object = serde_json::json!({"id": incident.head.id, "html_url": url, "opened": opened});
             session.out.object("incident", &object, |_| escape(url), now)?;
         }
     }
@@ -59,8 +59,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 /// The page's URL, which must be http or https to be given to a browser.
-fn page_url(incident: &Value) -> anyhow::Result<&str> {
-    let url = text(&incident["html_url"]);
+fn page_url(incident: &Incident) -> anyhow::Result<&str> {
+    let url = incident.head.html_url.as_deref().unwrap_or_default();
     if url.starts_with("http://") || url.starts_with("https://") {
         return Ok(url);
     }

@@ -9,12 +9,13 @@ use std::io::IsTerminal as _;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, FromArgMatches as _};
-use pd_client::{Client, Request, pages};
+use pd_client::{Client, Request};
 
 use crate::error::{CliError, Exit};
 use crate::global::Global;
 use crate::session::Session;
 use model::{Model, Outcome, Row};
+use pd_wire::rest::incident::Incident;
 
 /// Maximum number of incidents to choose from, the newest.
 const INCIDENTS_MAX: usize = 500;
@@ -135,8 +136,8 @@ async fn candidates(client: &Client, command: &str) -> anyhow::Result<Vec<(Strin
     for status in statuses {
         request = request.with("statuses[]", *status);
     }
-    let found = pages::list(client, &request, "incidents", INCIDENTS_MAX).await?.items;
-    Ok(found.iter().map(Row::read).filter(|(_, row)| !row.id.is_empty()).collect())
+    let found = client.list::<Incident>(&request, INCIDENTS_MAX).await?.items;
+    Ok(found.iter().map(|incident| Row::read(incident)).filter(|(_, row)| !row.id.is_empty()).collect())
 }
 
 #[cfg(test)]

@@ -2,10 +2,13 @@
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::incidents;
-use serde_json::{Value, json};
+use pd_client::Client;
+use pd_wire::rest::incident::Incident;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::responder::{NewTarget, RequestCancel, RequestCreate, RequestReply, ResponderRequest};
+use serde_json::json;
 
-use super::view::{self, items, text};
+use super::view;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::lookup;
@@ -56,15 +59,15 @@ enum Command {
     },
     /// Accept a responder request
     #[command(after_long_help = JOIN)]
-    Join(Incident),
+    Join(Subject),
     /// Decline a responder request
     #[command(after_long_help = DECLINE)]
-    Decline(Incident),
+    Decline(Subject),
     /// Cancel unanswered responder requests
     #[command(after_long_help = CANCEL)]
     Cancel {
         #[command(flatten)]
-        incident: Incident,
+        incident: Subject,
         /// Only requests to this user; may be given several times
         #[arg(long, value_name = "USER")]
         user: Vec<String>,
@@ -72,7 +75,7 @@ enum Command {
 }
 
 #[derive(Debug, clap::Args)]
-struct Incident {
+struct Subject {
     /// Its number, id or dedup key
     #[arg(value_name = "INCIDENT")]
     incident: String,
@@ -80,103 +83,64 @@ struct Incident {
     dry: DryRun,
 }
 
-struct ResponderCommand {
-    incident: String,
-    method: Method,
-    /// Relative to the incident's `responder_requests`.
-    path: &'static str,
-    body: Value,
-    users: Vec<String>,
-    policies: Vec<String>,
-    /// For `--dry-run`; the incident follows.
-    description: String,
-    dry: DryRun,
-}
-
-impl Command {
-    fn into_command(self) -> ResponderCommand {
-        match self {
-            Self::Add { incident, user, policy, message, dry } => ResponderCommand {
-                incident,
-                method: Method::POST,
-                path: "",
-                body: json!({ "message": message }),
-                description: format!(
-                    "ask {} to help with",
-                    escape(&[&user[..], &policy[..]].concat().join(", "))
-                ),
-                users: user,
-                policies: policy,
-                dry,
-            },
-            Self::Join(it) => it.into_reply("joined", "accept the responder request for"),
-            Self::Decline(it) => it.into_reply("declined", "decline the responder request for"),
-            Self::Cancel { incident: Incident { incident, dry }, user } => ResponderCommand {
-                incident,
-                method: Method::PUT,
-                path: "/cancel",
-                body: json!({}),
-                description: match user.as_slice() {
-                    [] => "cancel every unanswered responder request for".to_owned(),
-                    users => format!("cancel the responder requests to {} for", escape(&users.join(", "))),
-                },
-                users: user,
-                policies: vec![],
-                dry,
-            },
-        }
-    }
-}
-
-impl Incident {
-    fn into_reply(self, state: &str, what: &str) -> ResponderCommand {
-        ResponderCommand {
-            incident: self.incident,
-            method: Method::PUT,
-            path: REPLY_PATH,
-            body: json!({ "state": state }),
-            users: vec![],
-            policies: vec![],
-            description: what.to_owned(),
-            dry: self.dry,
-        }
-    }
-}
-
-/// The path of an answer, which names no user: it comes from the token's own.
-const REPLY_PATH: &str = "/reply";
-
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let ResponderCommand { incident: of, method, path, mut body, users, policies, description: what, dry } =
-        args.what.into_command();
-    let incident = find_incident(&client, of).await?;
-    if path != REPLY_PATH {
-        let mut targets = Vec::new();
-        for (kind, named) in [(Kind::User, &users), (Kind::Policy, &policies)] {
-            for id in lookup::ids(&client, kind, named).await? {
-                targets.push(json!({"responder_request_target": lookup::reference(kind, id)}));
-            }
+    let (name, dry) = match &args.what {
+        Command::Add { incident, dry, .. } => (incident, *dry),
+        Command::Join(subject) | Command::Decline(subject) | Command::Cancel { incident: subject, .. } => {
+            (&subject.incident, subject.dry)
         }
-        body["responder_request_targets"] = Value::Array(targets);
-    }
+    };
+    let incident = find_incident(&client, name.clone()).await?;
+    let reply = |state: &str, verb: &str| {
+        let body = json!(RequestReply { state: state.to_owned() });
+        (Method::PUT, "/reply", body, format!("{verb} the responder request for"))
+    };
+    let (method, path, body, what) = match args.what {
+        Command::Add { user, policy, message, .. } => {
+            let responder_request_targets = targets(&client, &user, &policy).await?;
+            let body =
+                RequestCreate { requester_id: None, message: Some(message), responder_request_targets };
+            let what = format!("ask {} to help with", escape(&[user, policy].concat().join(", ")));
+            (Method::POST, "", json!(body), what)
+        }
+        Command::Join(_) => reply("joined", "accept"),
+        Command::Decline(_) => reply("declined", "decline"),
+        Command::Cancel { user, .. } => {
+            let body = RequestCancel { responder_request_targets: targets(&client, &user, &[]).await? };
+            let what = match user.as_slice() {
+                [] => "cancel every unanswered responder request for".to_owned(),
+                users => format!("cancel the responder requests to {} for", escape(&users.join(", "))),
+            };
+            (Method::PUT, "/cancel", json!(body), what)
+        }
+    };
     let what = format!("{what} {}", view::headline(&incident));
     if let Some(exit) = dry.report(session, "responder_request", &body, &what)? {
         return Ok(exit);
     }
-    let path = format!("/incidents/{}/responder_requests{path}", text(&incident["id"]));
-    let request = incidents::submit(&client, method, &path, body, "responder_request").await?;
+    let path = format!("/incidents/{}/responder_requests{path}", incident.head.id);
+    let request = client.submit::<ResponderRequest>(method, &path, body).await?;
     let now = session.now();
     session.out.object("responder_request", &request, |_| describe(&incident, &request), now)?;
     Ok(Exit::Ok)
 }
 
-fn describe(incident: &Value, request: &Value) -> String {
+async fn targets(client: &Client, users: &[String], policies: &[String]) -> anyhow::Result<Vec<NewTarget>> {
+    let mut targets = Vec::new();
+    for (kind, names) in [(Kind::User, users), (Kind::Policy, policies)] {
+        for id in lookup::ids(client, kind, names).await? {
+            targets.push(NewTarget { responder_request_target: ReferenceInput::new(kind, id) });
+        }
+    }
+    Ok(targets)
+}
+
+fn describe(incident: &Incident, request: &ResponderRequest) -> String {
     let mut told = format!("{}\n", view::headline(incident));
-    for target in items(&request["responder_request_targets"]) {
-        for responder in items(&target["responder_request_target"]["incidents_responders"]) {
-            let (who, state) = (text(&responder["user"]["summary"]), text(&responder["state"]));
-            told += &format!("  {}: {}\n", escape(who), escape(state));
+    for target in &request.responder_request_targets {
+        for responder in &target.responder_request_target.incidents_responders {
+            told += &format!("  {}: {}\n", escape(responder.user.name()), escape(&responder.state));
         }
     }
     told

@@ -1,10 +1,15 @@
 //! `pd show`: shows an incident with its alerts, events and timeline.
 
 use pd_base::details::Details;
-use pd_client::{Client, Request, incidents, pages};
-use serde_json::{Value, json};
+use pd_client::{Client, Request, Typed};
+use pd_wire::rest::alert::Alert;
+use pd_wire::rest::event::{StoredEvent, Which};
+use pd_wire::rest::incident::Incident;
+use pd_wire::rest::log_entry::LogEntry;
+use serde::Serialize;
+use serde_json::Value;
 
-use super::view::{self, items, text};
+use super::view;
 use crate::error::Exit;
 use crate::output::{TimeFormat, Tone, escape};
 use crate::session::Session;
@@ -26,20 +31,29 @@ pub(crate) struct Args {
     incident: String,
 }
 
+/// An incident with its parts.
+#[derive(Serialize)]
+struct WholeIncident {
+    #[serde(flatten)]
+    incident: Typed<Incident>,
+    alerts: Vec<Typed<Alert>>,
+    /// The newest first.
+    log_entries: Vec<Typed<LogEntry>>,
+    events: Vec<Typed<StoredEvent>>,
+}
+
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let name = crate::session::incident_names(vec![args.incident])?.remove(0);
-    let incident = incidents::find(&client, &name).await?;
-    let id = text(&incident["id"]);
-    let list = async |part: &str| {
-        pages::list(&client, &Request::get(format!("/incidents/{id}/{part}")), part, PARTS_MAX).await
-    };
-    let (alerts, log, events) =
-        tokio::try_join!(list("alerts"), list("log_entries"), fetch_events(&client, id))?;
-    let mut whole = incident.clone();
-    whole["alerts"] = Value::Array(alerts.items);
-    whole["log_entries"] = Value::Array(log.items);
-    whole["events"] = Value::Array(events);
+    let incident = client.find_incident(&name).await?;
+    let [alerts, log, events] = ["alerts", "log_entries", "events"]
+        .map(|part| Request::get(format!("/incidents/{}/{part}", incident.head.id)));
+    let (alerts, log, events) = tokio::try_join!(
+        client.list(&alerts, PARTS_MAX),
+        client.list(&log, PARTS_MAX),
+        fetch_events(&client, &events)
+    )?;
+    let whole = WholeIncident { incident, alerts: alerts.items, log_entries: log.items, events };
     let now = session.now();
     session.out.allow_pager();
     session.out.object("incident", &whole, |moment| describe(&whole, moment), now)?;
@@ -50,42 +64,37 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 /// The first and the latest raw event of each alert. Only `pd` has them; for PagerDuty the list is empty.
-async fn fetch_events(client: &Client, id: &str) -> Result<Vec<Value>, pd_client::Error> {
-    let answer = match client.send(&Request::get(format!("/incidents/{id}/events"))).await {
-        Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => return Ok(Vec::new()),
-        answer => answer?,
-    };
-    let mut body: Value = answer.json()?;
-    match body["events"].take() {
-        Value::Array(events) => Ok(events),
-        _ => Ok(Vec::new()),
+async fn fetch_events(
+    client: &Client,
+    request: &Request,
+) -> Result<Vec<Typed<StoredEvent>>, pd_client::Error> {
+    match client.many(request).await {
+        Err(pd_client::Error::NotFound { .. } | pd_client::Error::PdOnly { .. }) => Ok(Vec::new()),
+        answer => answer,
     }
 }
 
-fn describe(incident: &Value, moment: &TimeFormat) -> String {
+fn describe(whole: &WholeIncident, moment: &TimeFormat) -> String {
     let bold = anstyle::Style::new().bold();
     let title = |title: &str| format!("\n{bold}{title}{bold:#}\n");
-    let mut out = format!("{bold}{}{bold:#}\n", view::headline(incident));
-    for line in summary_lines(incident, moment) {
+    let mut out = format!("{bold}{}{bold:#}\n", view::headline(&whole.incident));
+    for line in summary_lines(&whole.incident, moment) {
         out += &format!("{line}\n");
     }
     out += &title("Alerts");
-    for alert in items(&incident["alerts"]) {
+    for alert in &whole.alerts {
         out += &format!("  {}\n", alert_line(alert, moment));
     }
     let mut before = (None, Vec::new());
-    for event in events_to_show(incident) {
-        let which = if event["which"] == json!("first") { "First" } else { "Latest" };
-        let alert = escape(text(&event["alert"]["summary"]));
-        out += &title(&format!(
-            "{which} event of {alert}, accepted {}",
-            moment.phrase(text(&event["accepted_at"]))
-        ));
-        if event["event"].is_null() {
+    for event in events_to_show(&whole.events) {
+        let which = if event.which == Which::First { "First" } else { "Latest" };
+        let alert = escape(event.alert.name());
+        out += &title(&format!("{which} event of {alert}, accepted {}", moment.phrase(&event.accepted_at)));
+        let Some(body) = &event.event else {
             out += "  no longer stored\n";
             continue;
-        }
-        let now = (event["alert"]["id"].as_str(), event_lines(&event["event"]));
+        };
+        let now = (Some(&event.alert.id), event_lines(body));
         if now == before {
             out += "  the same content\n";
             continue;
@@ -97,12 +106,11 @@ fn describe(incident: &Value, moment: &TimeFormat) -> String {
         before = now;
     }
     out += &title("Timeline");
-    // The API lists the newest first.
-    let entries: Vec<_> = items(&incident["log_entries"]).collect();
-    let entries = entries
+    let entries = whole
+        .log_entries
         .iter()
         .rev()
-        .map(|entry| (moment.show(text(&entry["created_at"])), view::entry_text(entry, moment)));
+        .map(|entry| (moment.show(&entry.created_at), view::entry_text(entry, moment)));
     let entries: Vec<_> = entries.collect();
     let width = entries.iter().map(|(when, _)| when.chars().count()).max().unwrap_or(0);
     for (mut when, what) in entries {
@@ -131,60 +139,54 @@ fn event_lines(event: &Value) -> Vec<String> {
     lines
 }
 
-fn summary_lines(incident: &Value, moment: &TimeFormat) -> Vec<String> {
-    let status = text(&incident["status"]);
+fn summary_lines(incident: &Incident, moment: &TimeFormat) -> Vec<String> {
+    let status = incident.status.as_str();
     let mut facts = vec![format!(
         "{}, {} urgency, service {}, opened {}",
         view::status_tone(status).paint(&escape(status)),
-        escape(text(&incident["urgency"])),
-        escape(text(&incident["service"]["summary"])),
-        moment.phrase(text(&incident["created_at"])),
+        escape(incident.urgency.as_str()),
+        escape(incident.service.name()),
+        moment.phrase(&incident.created_at),
     )];
     let assigned = view::assignees(incident);
     if !assigned.is_empty() {
         facts.push(format!("assigned to {}", escape(&assigned)));
     }
-    for acknowledgement in items(&incident["acknowledgements"]) {
-        let who = escape(text(&acknowledgement["acknowledger"]["summary"]));
-        facts.push(format!("acknowledged by {who} {}", moment.phrase(text(&acknowledgement["at"]))));
+    for acknowledgement in &incident.acknowledgements {
+        let who = escape(acknowledgement.acknowledger.name());
+        facts.push(format!("acknowledged by {who} {}", moment.phrase(&acknowledgement.at)));
     }
-    if let Some(at) = incident["resolved_at"].as_str() {
-        let who = incident["last_status_change_by"]["summary"].as_str();
-        let by = who.map(|who| format!(" by {}", escape(who))).unwrap_or_default();
+    if let Some(at) = &incident.resolved_at {
+        let by = view::changed_by(incident).map(|who| format!(" by {}", escape(who))).unwrap_or_default();
         facts.push(format!("resolved{by} {}", moment.phrase(at)));
     }
-    for responder in items(&incident["incidents_responders"]) {
-        let (who, state) = (text(&responder["user"]["summary"]), text(&responder["state"]));
-        facts.push(format!("asked to help: {}, {}", escape(who), escape(state)));
+    for responder in &incident.incidents_responders {
+        facts.push(format!("asked to help: {}, {}", escape(responder.user.name()), escape(&responder.state)));
     }
-    if let Some(until) = incident["snoozed_until"].as_str() {
+    if let Some(until) = &incident.snoozed_until {
         facts.push(format!("snoozed until {}", moment.show(until)));
     }
-    if let Some(priority) = incident["priority"]["name"].as_str() {
-        facts.push(format!("priority {}", escape(priority)));
+    if let Some(priority) = incident.priority.as_ref().filter(|priority| !priority.name.is_empty()) {
+        facts.push(format!("priority {}", escape(&priority.name)));
     }
-    if let Some(into) = incident["resolve_reason"]["incident"]["summary"].as_str() {
+    let merged_into = incident.resolve_reason.as_ref().and_then(|reason| reason.incident.as_ref());
+    if let Some(into) = merged_into.and_then(|into| into.summary.as_ref()) {
         facts.push(format!("merged into {}", escape(into)));
     }
-    for action in items(&incident["pending_actions"]) {
-        let kind = escape(text(&action["type"]));
-        facts.push(format!("next: {kind} {}", moment.phrase(text(&action["at"]))));
+    for action in &incident.pending_actions {
+        facts.push(format!("next: {} {}", escape(&action.kind), moment.phrase(&action.at)));
     }
-    let key = incident["incident_key"].as_str().map(|key| format!(", key {}", escape(key)));
-    let id = escape(text(&incident["id"]));
-    facts.push(Tone::Faint.paint(&format!("id {id}{}", key.unwrap_or_default())));
-    if let Some(url) = incident["html_url"].as_str() {
-        facts.push(Tone::Faint.paint(&escape(url)));
-    }
+    let key = incident.incident_key.as_ref().map(|key| format!(", key {}", escape(key)));
+    facts.push(Tone::Faint.paint(&format!("id {}{}", escape(&incident.head.id), key.unwrap_or_default())));
+    facts.extend(incident.head.html_url.as_ref().map(|url| Tone::Faint.paint(&escape(url))));
     facts
 }
 
-fn alert_line(alert: &Value, moment: &TimeFormat) -> String {
-    let status = text(&alert["status"]);
-    let events = match alert["events"].as_u64() {
-        Some(events) if events > 1 => {
-            let last =
-                alert["last_event_at"].as_str().map(|at| format!(", the last one {}", moment.phrase(at)));
+fn alert_line(alert: &Alert, moment: &TimeFormat) -> String {
+    let status = alert.status.as_str();
+    let events = match alert.events {
+        events @ 2.. => {
+            let last = alert.last_event_at.as_ref().map(|at| format!(", the last one {}", moment.phrase(at)));
             format!(", {events} events{}", last.unwrap_or_default())
         }
         _ => String::new(),
@@ -192,22 +194,21 @@ fn alert_line(alert: &Value, moment: &TimeFormat) -> String {
     format!(
         "{} {}: {} (key {}{events})",
         view::status_tone(status).paint(&escape(status)),
-        escape(text(&alert["severity"])),
-        escape(text(&alert["summary"])),
-        escape(text(&alert["alert_key"])),
+        escape(alert.severity.as_str()),
+        escape(alert.head.name()),
+        escape(&alert.alert_key),
     )
 }
 
 /// Skips the latest event of an alert if it is also the first.
-fn events_to_show(incident: &Value) -> impl Iterator<Item = &Value> {
-    let all = || items(&incident["events"]);
-    all().filter(move |event| {
-        event["which"] == json!("first")
-            || !all().any(|other| {
-                other["which"] == json!("first")
-                    && other["alert"]["id"] == event["alert"]["id"]
-                    && other["accepted_at"] == event["accepted_at"]
-                    && other["event"] == event["event"]
+fn events_to_show(events: &[Typed<StoredEvent>]) -> impl Iterator<Item = &Typed<StoredEvent>> {
+    events.iter().filter(|event| {
+        event.which == Which::First
+            || !events.iter().any(|first| {
+                first.which == Which::First
+                    && first.alert.id == event.alert.id
+                    && first.accepted_at == event.accepted_at
+                    && first.event == event.event
             })
     })
 }

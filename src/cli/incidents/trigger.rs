@@ -1,10 +1,11 @@
 //! `pd trigger`: triggers an incident by sending an event.
 
 use pd_client::{Client, events};
-use pd_wire::event::{Enqueue, Image, Link};
+use pd_wire::event::{Enqueue, EventResponse, Image, Link};
+use pd_wire::tolerant;
 use serde_json::Value;
 
-use crate::client::spool;
+use crate::client::spool::{self, EventHead};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::input::read_program_output;
@@ -124,12 +125,12 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     if let Some(service) = args.service.as_deref().filter(|_| args.dry.is_set()) {
         events::routing_key(&client, service).await?;
     }
-    let what = format!("trigger {}", escape(event["payload"]["summary"].as_str().unwrap_or_default()));
+    let what = format!("trigger {}", escape(&EventHead::of(&event).payload.summary));
     if let Some(exit) = args.dry.report(session, "event", &event, &what)? {
         return Ok(exit);
     }
     let (exit, answer) = send_or_spool(session, &client, event, &args.delivery).await?;
-    let key = escape(answer["dedup_key"].as_str().unwrap_or_default());
+    let key = escape(&tolerant::read::<EventResponse>(&answer)?.dedup_key.unwrap_or_default());
     let now = session.now();
     if session.out.is_quiet() {
         session.out.text(&key)?;
@@ -170,7 +171,7 @@ pub(crate) async fn send_or_spool(
         }
         "events before it are not accepted yet".to_owned()
     };
-    let key = event["dedup_key"].clone();
+    let key = EventHead::of(&event).dedup_key;
     session.spool_event(client, event, &id).await?;
     let later = if !delivery.no_background && spool::retry::start(session) {
         "it is sent as soon as the server is reachable: `pd spool` shows the progress"
@@ -178,8 +179,9 @@ pub(crate) async fn send_or_spool(
         "the next `pd` that reaches the server, or `pd spool flush`, sends it"
     };
     session.out.warn(&format!("{reason}\nthe event is spooled, not yet accepted; {later}"));
-    let answer = serde_json::json!({"status": "spooled", "message": reason, "dedup_key": key});
-    Ok((Exit::Spooled, answer))
+    let answer =
+        EventResponse { status: "spooled".to_owned(), message: reason, dedup_key: key, errors: Vec::new() };
+    Ok((Exit::Spooled, serde_json::to_value(answer)?))
 }
 
 fn build_event(session: &mut Session, args: &Args) -> anyhow::Result<Value> {

@@ -1,12 +1,12 @@
 //! `pd undo`: undoes the user's last action.
 
 use http::Method;
-use pd_client::{Request, incidents};
-use serde_json::{Value, json};
+use pd_client::Request;
+use pd_wire::rest::undo::{LastAction, ScheduleOverride, Undo};
+use serde_json::json;
 
-use super::view::{items, text};
 use crate::error::Exit;
-use crate::output::escape;
+use crate::output::{TimeFormat, escape};
 use crate::session::Session;
 use crate::time_args;
 
@@ -34,60 +34,46 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let client = session.client().await?;
     let now = session.now();
     if args.show {
-        let last = client.fetch(&Request::get("/undo"), "last_action").await?;
-        session.out.object(
-            "last_action",
-            &last,
-            |moment| {
-                let until = match last["undoable_until"].as_str() {
-                    Some(until) if moment.relative => {
-                        format!("can be undone for {}", moment.show(until).trim_start_matches("in "))
-                    }
-                    Some(until) => format!("can be undone until {}", moment.show(until)),
-                    None => "cannot be undone".to_owned(),
-                };
-                let (action, at) =
-                    (text(&last["action"]).replace('_', " "), moment.phrase(text(&last["at"])));
-                let cover = describe_override(&last).map(|it| format!(", {it}")).unwrap_or_default();
-                format!("{action} {at}{}{cover}: {until}", incident_names(&last))
-            },
-            now,
-        )?;
+        let last = client.one::<LastAction>(&Request::get("/undo")).await?;
+        session.out.object("last_action", &last, |moment| describe_last(&last, moment), now)?;
         return Ok(Exit::Ok);
     }
-    let undone = incidents::submit(&client, Method::POST, "/undo", json!({}), "undo").await?;
+    let undone = client.submit::<Undo>(Method::POST, "/undo", json!({})).await?;
     session.out.object("undo", &undone, |_| describe(&undone), now)?;
-    let left = items(&undone["left"]).count();
-    Ok(if left > 0 { Exit::PartlyDone } else { Exit::Ok })
+    Ok(if undone.left.is_empty() { Exit::Ok } else { Exit::PartlyDone })
 }
 
-fn incident_names(action: &Value) -> String {
-    let names: Vec<_> = items(&action["incidents"]).map(|it| escape(text(&it["summary"]))).collect();
-    if names.is_empty() { String::new() } else { format!(", {}", names.join(", ")) }
+fn describe_last(last: &LastAction, moment: &TimeFormat) -> String {
+    let until = match &last.undoable_until {
+        Some(until) if moment.relative => {
+            format!("can be undone for {}", moment.show(until).trim_start_matches("in "))
+        }
+        Some(until) => format!("can be undone until {}", moment.show(until)),
+        None => "cannot be undone".to_owned(),
+    };
+    let mut parts = vec![format!("{} {}", last.action.replace('_', " "), moment.phrase(&last.at))];
+    parts.extend(last.incidents.iter().map(|incident| escape(incident.name())));
+    parts.extend(last.cover.as_ref().map(describe_override));
+    format!("{}: {until}", parts.join(", "))
 }
 
 /// `Ann in primary from … to …`
-fn describe_override(action: &Value) -> Option<String> {
-    let it = action.get("override").filter(|it| it.is_object())?;
-    let name = |it: &Value| escape(text(&it["summary"]));
-    let time = |it: &Value| time_args::zoned_time(text(it));
-    let (who, schedule) = (name(&it["user"]), name(&it["schedule"]));
-    Some(format!("{who} in {schedule} from {} to {}", time(&it["start"]), time(&it["end"])))
+fn describe_override(ScheduleOverride { entry, schedule }: &ScheduleOverride) -> String {
+    let (start, end) = (time_args::zoned_time(&entry.start), time_args::zoned_time(&entry.end));
+    format!("{} in {} from {start} to {end}", escape(entry.user.name()), escape(schedule.name()))
 }
 
-fn describe(undone: &Value) -> String {
+fn describe(undone: &Undo) -> String {
     let mut told = String::new();
-    if let Some(cover) = describe_override(undone) {
-        let made = text(&undone["action"]) == "create_override";
-        told +=
-            &format!("{} {cover}\n", if made { "deleted the override:" } else { "restored the override:" });
+    if let Some(cover) = &undone.cover {
+        let did = if undone.action == "create_override" { "deleted" } else { "restored" };
+        told += &format!("{did} the override: {}\n", describe_override(cover));
     }
-    for incident in items(&undone["incidents"]) {
-        told += &format!("undid {} of {}\n", text(&undone["action"]), escape(text(&incident["summary"])));
+    for incident in &undone.incidents {
+        told += &format!("undid {} of {}\n", undone.action, escape(incident.name()));
     }
-    for left in items(&undone["left"]) {
-        let (incident, why) = (text(&left["incident"]["summary"]), text(&left["reason"]));
-        told += &format!("left {} as it is: {}\n", escape(incident), escape(why));
+    for left in &undone.left {
+        told += &format!("left {} as it is: {}\n", escape(left.incident.name()), escape(&left.reason));
     }
     told
 }

@@ -2,10 +2,12 @@
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::incidents;
+use pd_client::Request;
+use pd_wire::rest::status_update::{StatusUpdate, StatusUpdateCreate, Subscriber, Subscribers};
+use serde::de::IgnoredAny;
 use serde_json::json;
 
-use super::view::{self, text};
+use super::view;
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::lookup;
@@ -42,13 +44,13 @@ pub(crate) async fn update(session: &mut Session, args: Update) -> anyhow::Resul
     }
     let client = session.client().await?;
     let incident = find_incident(&client, args.incident).await?;
-    let path = format!("/incidents/{}/status_updates", text(&incident["id"]));
-    let body = json!({"message": message, "subject": args.subject});
+    let path = format!("/incidents/{}/status_updates", incident.head.id);
+    let body = StatusUpdateCreate { message: message.to_owned(), subject: Some(args.subject) };
     let what = format!("send a status update to the subscribers of {}", view::headline(&incident));
     if let Some(exit) = args.dry.report(session, "status_update", &body, &what)? {
         return Ok(exit);
     }
-    let update = incidents::submit(&client, Method::POST, &path, body, "status_update").await?;
+    let update = client.submit::<StatusUpdate>(Method::POST, &path, json!(body)).await?;
     let now = session.now();
     let describe =
         |_: &_| format!("sent a status update to the subscribers of {}", view::headline(&incident));
@@ -82,21 +84,21 @@ pub(crate) async fn subscribe(session: &mut Session, args: Subscribe) -> anyhow:
     let client = session.client().await?;
     let users = lookup::ids(&client, Kind::User, &args.user).await?;
     let incident = find_incident(&client, args.incident).await?;
-    let subscribers: Vec<_> =
-        users.iter().map(|id| json!({"subscriber_id": id, "subscriber_type": "user"})).collect();
+    let subscriber = |id| Subscriber { subscriber_id: id, subscriber_type: "user".to_owned(), summary: None };
     let (part, name, verb, to) = if args.remove {
         ("unsubscribe", "deleted_count", "unsubscribe", "from")
     } else {
         ("subscribers", "subscriptions", "subscribe", "to")
     };
     let (who, headline) = (escape(&args.user.join(", ")), view::headline(&incident));
-    let path = format!("/incidents/{}/status_updates/{part}", text(&incident["id"]));
-    let body = json!({ "subscribers": subscribers });
+    let path = format!("/incidents/{}/status_updates/{part}", incident.head.id);
+    let body = Subscribers { subscribers: users.into_iter().map(subscriber).collect() };
     let what = format!("{verb} {who} {to} {headline}");
     if let Some(exit) = args.dry.report(session, "subscription", &body, &what)? {
         return Ok(exit);
     }
-    let came = incidents::submit(&client, Method::POST, &path, body, name).await?;
+    let request = Request::command(Method::POST, path, json!(body)).with_key(client.fresh_key());
+    let came = client.one_at::<IgnoredAny>(&request, name).await?;
     let now = session.now();
     session.out.object("subscription", &came, |_| format!("{who} {verb}d {to} {headline}"), now)?;
     Ok(Exit::Ok)

@@ -1,57 +1,59 @@
 //! Formats incidents for people. A missing field is shown as empty.
 
-use pd_client::times;
+use pd_client::{Typed, times};
 use pd_server::offline::Summary;
-use serde_json::Value;
+use pd_wire::rest::incident::Incident;
+use pd_wire::rest::log_entry::LogEntry;
+use pd_wire::rest::reference::Reference;
 
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
 use crate::time_args;
 
-pub(crate) const INCIDENT_COLUMNS: [Column; 11] = [
-    column("NUMBER", |it, _| Cell::new(number(it))),
-    column("STATUS", |it, _| status_cell(it)),
-    column("URGENCY", |it, _| field(it, "urgency")),
-    column("SERVICE", |it, _| summary(&it["service"])),
-    shrinking("TITLE", |it, _| field(it, "title")),
-    column("CREATED", |it, at| time_cell(&it["created_at"], at)),
-    column("ASSIGNED", |it, _| Cell::new(assignees(it))),
-    wide("ID", |it, _| field(it, "id")),
-    wide("ALERTS", |it, _| Cell::new(count(&it["alert_counts"]["all"]))),
-    wide("CHANGED", |it, at| time_cell(&it["last_status_change_at"], at)),
-    Column { shrinks: true, ..wide("KEY", |it, _| field(it, "incident_key")) },
+pub(crate) const INCIDENT_COLUMNS: [Column<Incident>; 11] = [
+    column("NUMBER", |incident, _| Cell::new(number(incident))),
+    column("STATUS", |incident, _| status_cell(incident)),
+    column("URGENCY", |incident, _| Cell::new(incident.urgency.as_str())),
+    column("SERVICE", |incident, _| Cell::new(incident.service.name())),
+    shrinking("TITLE", |incident, _| Cell::new(&incident.title)),
+    column("CREATED", |incident, at| Cell::new(at.show(&incident.created_at))),
+    column("ASSIGNED", |incident, _| Cell::new(assignees(incident))),
+    wide("ID", |incident, _| Cell::new(&incident.head.id)),
+    wide("ALERTS", |incident, _| Cell::new(incident.alert_counts.all.to_string())),
+    wide("CHANGED", |incident, at| Cell::new(at.show(&incident.last_status_change_at))),
+    Column { shrinks: true, ..wide("KEY", |incident, _| Cell::optional(&incident.incident_key)) },
 ];
 
-pub(crate) const TIMELINE_COLUMNS: [Column; 4] = [
-    column("WHEN", |it, at| time_cell(&it["created_at"], at)),
-    shrinking("WHAT", |it, at| Cell::new(entry_text(it, at))),
-    wide("WHO", |it, _| summary(&it["agent"])),
-    wide("ID", |it, _| field(it, "id")),
+pub(crate) const TIMELINE_COLUMNS: [Column<LogEntry>; 4] = [
+    column("WHEN", |entry, at| Cell::new(at.show(&entry.created_at))),
+    shrinking("WHAT", |entry, at| Cell::new(entry_text(entry, at))),
+    wide("WHO", |entry, _| Cell::new(entry.agent.name())),
+    wide("ID", |entry, _| Cell::new(&entry.head.id)),
 ];
 
 /// `#12 disk full`.
-pub(crate) fn headline(incident: &Value) -> String {
-    format!("{} {}", number(incident), escape(text(&incident["title"])))
+pub(crate) fn headline(incident: &Incident) -> String {
+    format!("{} {}", number(incident), escape(&incident.title))
 }
 
 /// `#12, #13`.
-pub(crate) fn numbers(incidents: &[Value]) -> String {
-    incidents.iter().map(number).collect::<Vec<_>>().join(", ")
+pub(crate) fn numbers(incidents: &[Typed<Incident>]) -> String {
+    incidents.iter().map(|incident| number(incident)).collect::<Vec<_>>().join(", ")
 }
 
 /// The text of a log entry, with its note and the number of repeats.
-pub(crate) fn entry_text(entry: &Value, moment: &TimeFormat) -> String {
-    let kind = || text(&entry["type"]).trim_end_matches("_log_entry").replace('_', " ");
-    let mut words = match text(&entry["summary"]) {
+pub(crate) fn entry_text(entry: &LogEntry, moment: &TimeFormat) -> String {
+    let kind = || entry.head.kind.trim_end_matches("_log_entry").replace('_', " ");
+    let mut words = match entry.head.name() {
         "" => kind(),
         summary if moment.local => times::format_timeline(summary, time_args::sentence_time),
         summary => summary.to_owned(),
     };
-    if let Some(note) = entry["note"].as_str().filter(|note| !words.contains(*note)) {
+    if let Some(note) = entry.note.as_deref().filter(|note| !words.contains(*note)) {
         words = format!("{words}: {note}");
     }
-    if let Some(repeats) = entry["repeats"]["count"].as_u64() {
-        let last = text(&entry["repeats"]["last_at"]);
-        words = format!("{words} ({repeats} times, the last one {})", moment.phrase(last));
+    if let Some(repeats) = &entry.repeats {
+        words =
+            format!("{words} ({} times, the last one {})", repeats.count, moment.phrase(&repeats.last_at));
     }
     words
 }
@@ -60,12 +62,12 @@ pub(crate) fn backup_summary(did: &str, summary: &Summary) -> String {
     format!("{did} {}: {} files, {} bytes", summary.path.display(), summary.files, summary.bytes)
 }
 
-pub(crate) fn status_cell(incident: &Value) -> Cell {
-    let status = text(&incident["status"]);
-    // The reason why it pages nobody says more than `triggered`.
-    match text(&incident["hold"]["type"]) {
-        "" => Cell::new(status).tone(status_tone(status)),
-        hold => Cell::new(hold).tone(Tone::Faint),
+fn status_cell(incident: &Incident) -> Cell {
+    let status = incident.status.as_str();
+    match &incident.hold {
+        // The reason why it pages nobody says more than `triggered`.
+        Some(hold) => Cell::new(&hold.kind).tone(Tone::Faint),
+        None => Cell::new(status).tone(status_tone(status)),
     }
 }
 
@@ -78,21 +80,22 @@ pub(crate) fn status_tone(status: &str) -> Tone {
     }
 }
 
-pub(crate) fn assignees(incident: &Value) -> String {
-    let assignees = items(&incident["assignments"]).map(|it| text(&it["assignee"]["summary"]));
-    assignees.collect::<Vec<_>>().join(", ")
+pub(crate) fn assignees(incident: &Incident) -> String {
+    names(incident.assignments.iter().map(|assignment| &*assignment.assignee))
 }
 
-/// Name of a referenced object, or of each of several.
-pub(crate) fn names(references: &Value) -> String {
-    if references.is_object() {
-        return text(&references["summary"]).to_owned();
-    }
-    items(references).map(|it| text(&it["summary"])).collect::<Vec<_>>().join(", ")
+/// The name of who changed the status last.
+pub(crate) fn changed_by(incident: &Incident) -> Option<&str> {
+    incident.last_status_change_by.as_ref()?.summary.as_deref()
+}
+
+/// `ann, bob`
+pub(crate) fn names<'a>(references: impl IntoIterator<Item = &'a Reference>) -> String {
+    references.into_iter().map(Reference::name).collect::<Vec<_>>().join(", ")
 }
 
 /// `teams a, b`; empty without names.
-pub(crate) fn labelled(label: &str, references: &Value) -> String {
+pub(crate) fn labelled<'a>(label: &str, references: impl IntoIterator<Item = &'a Reference>) -> String {
     let names = names(references);
     if names.is_empty() { names } else { format!("{label} {}", escape(&names)) }
 }
@@ -107,36 +110,13 @@ pub(crate) fn count_of(count: impl std::fmt::Display, noun: &str) -> String {
     }
 }
 
-/// The items of a list; none if it is no list.
-pub(crate) fn items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
+/// `#12`; empty if the answer has no number.
+pub(crate) fn number(incident: &Incident) -> String {
+    if incident.incident_number == 0 { String::new() } else { format!("#{}", incident.incident_number) }
 }
 
-/// A text, empty if it is none.
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-fn number(incident: &Value) -> String {
-    incident["incident_number"].as_u64().map(|number| format!("#{number}")).unwrap_or_default()
-}
-
-fn count(value: &Value) -> String {
-    value.as_u64().map(|count| count.to_string()).unwrap_or_default()
-}
-
-/// The cell of a text field.
-pub(crate) fn field(it: &Value, name: &str) -> Cell {
-    Cell::new(text(&it[name]))
-}
-
-/// The cell of a referenced object's name.
-pub(crate) fn summary(reference: &Value) -> Cell {
-    field(reference, "summary")
-}
-
-pub(crate) fn time_cell(value: &Value, moment: &TimeFormat) -> Cell {
-    value.as_str().map(|iso| Cell::new(moment.show(iso))).unwrap_or_default()
+pub(crate) fn time_cell(time: &Option<String>, moment: &TimeFormat) -> Cell {
+    time.as_ref().map(|iso| Cell::new(moment.show(iso))).unwrap_or_default()
 }
 
 #[cfg(test)]

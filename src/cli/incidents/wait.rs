@@ -5,12 +5,13 @@ use std::time::Duration;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches};
 use pd_base::clock::within;
-use pd_client::{Client, incidents};
-use serde_json::Value;
+use pd_client::{Client, Typed};
+use pd_wire::rest::incident::{Incident, IncidentStatus};
+use pd_wire::rest::log_entry::LogEntry;
 
 use super::follow::{SeenIds, Update, UpdateFilter, Updates};
 use super::log;
-use super::view::{headline, text};
+use super::view::headline;
 use crate::error::{CliError, Exit};
 use crate::session::{Session, find_incident};
 use crate::time_args::length;
@@ -84,12 +85,9 @@ enum AwaitedStatus {
 }
 
 impl AwaitedStatus {
-    fn is_reached(self, incident: &Value) -> bool {
-        match text(&incident["status"]) {
-            "resolved" => true,
-            "acknowledged" => self == Self::Acknowledged,
-            _ => false,
-        }
+    fn is_reached(self, incident: &Incident) -> bool {
+        incident.status == IncidentStatus::Resolved
+            || (incident.status == IncidentStatus::Acknowledged && self == Self::Acknowledged)
     }
 }
 
@@ -105,13 +103,13 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     match waited {
         Some(done) => done?,
         None => {
-            let (name, status) = (headline(&known), text(&known["status"]));
+            let (name, status) = (headline(&known), known.status.as_str());
             return Err(CliError::timed_out(format!("timed out: {name} is still {status}")).into());
         }
     }
     let now = session.now();
     if session.out.is_text() {
-        session.out.note(&format!("{} is {}", headline(&known), text(&known["status"])));
+        session.out.note(&format!("{} is {}", headline(&known), known.status.as_str()));
         return Ok(Exit::Ok);
     }
     session.out.object("incident", &known, |_| String::new(), now)?;
@@ -122,24 +120,24 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 async fn wait(
     session: &mut Session,
     client: &Client,
-    known: &mut Value,
+    known: &mut Typed<Incident>,
     until: AwaitedStatus,
 ) -> anyhow::Result<()> {
     if until.is_reached(known) {
         return Ok(());
     }
-    let id = text(&known["id"]).to_owned();
+    let id = known.head.id.clone();
     let mut changes =
         Updates::new(client, UpdateFilter { incidents: true, entries: true, incident_id: Some(id.clone()) });
     let mut seen = SeenIds::default();
     // Skip earlier entries; `pd log` shows them.
     for entry in log::latest(client, Some(&id), ENTRIES_MAX).await?.items {
-        seen.add(text(&entry["id"]));
+        seen.add(&entry.head.id);
     }
     loop {
         let reached = match changes.next().await? {
             Update::Incident(incident) => {
-                *known = incident;
+                *known = *incident;
                 until.is_reached(known)
             }
             Update::Entry(entry) => {
@@ -148,7 +146,7 @@ async fn wait(
             }
             // The stream does not repeat incidents that were resolved while disconnected.
             Update::Synced => {
-                *known = incidents::find(client, &id).await?;
+                *known = client.find_incident(&id).await?;
                 until.is_reached(known)
             }
             Update::Reset => false,
@@ -169,8 +167,8 @@ async fn wait(
     Ok(())
 }
 
-fn print_entry(session: &mut Session, seen: &mut SeenIds, entry: &Value) -> anyhow::Result<()> {
-    if seen.add(text(&entry["id"])) && session.out.is_text() {
+fn print_entry(session: &mut Session, seen: &mut SeenIds, entry: &Typed<LogEntry>) -> anyhow::Result<()> {
+    if seen.add(&entry.head.id) && session.out.is_text() {
         let now = session.now();
         session.out.print_item("log_entry", entry, &log::FOLLOW_COLUMNS, now)?;
     }

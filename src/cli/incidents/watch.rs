@@ -8,13 +8,14 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use pd_base::kind::Kind;
-use pd_client::{Client, Error, incidents};
-use serde_json::{Value, json};
+use pd_client::{Client, Error, Typed};
+use pd_wire::rest::incident::Incident;
+use serde::Serialize;
 
 use self::jobs::Jobs;
 use self::tracker::{IncidentChange, Tracker};
 use super::follow::{self, Update, UpdateFilter, Updates};
-use super::view::{self, field, summary, text};
+use super::view;
 use crate::error::Exit;
 use crate::lookup;
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
@@ -59,30 +60,33 @@ pub(crate) struct Args {
     exec_limit: Duration,
 }
 
-const COLUMNS: [Column; 8] = [
-    column("WHEN", |it, moment| follow::time_cell(&it["at"], moment)),
-    column("EVENT", |it, _| {
-        let event = text(&it["event"]);
-        Cell::new(event).tone(view::status_tone(if event == "opened" { "triggered" } else { event }))
+const COLUMNS: [Column<Line>; 8] = [
+    column("WHEN", |line, moment| follow::time_cell(&line.at, moment)),
+    column("EVENT", |Line { event, .. }, _| {
+        Cell::new(event).tone(view::status_tone(if *event == "opened" { "triggered" } else { event }))
     }),
-    column("NUMBER", |it, _| Cell::new(number(it))),
-    column("URGENCY", |it, _| Cell::new(text(&it["incident"]["urgency"]))),
-    column("SERVICE", |it, _| summary(&it["incident"]["service"])),
-    shrinking("TITLE", |it, _| Cell::new(text(&it["incident"]["title"]))),
-    column("WHO", |it, _| Cell::new(who(it))),
-    wide("ID", |it, _| field(it, "id")),
+    column("NUMBER", |line, _| Cell::new(view::number(&line.incident))),
+    column("URGENCY", |line, _| Cell::new(line.incident.urgency.as_str())),
+    column("SERVICE", |line, _| Cell::new(line.incident.service.name())),
+    shrinking("TITLE", |line, _| Cell::new(&line.incident.title)),
+    column("WHO", |line, _| who(line)),
+    wide("ID", |line, _| Cell::new(&line.id)),
 ];
 
-fn number(it: &Value) -> String {
-    it["incident"]["incident_number"].as_u64().map(|number| format!("#{number}")).unwrap_or_default()
+/// What is printed of a change.
+#[derive(Serialize)]
+struct Line {
+    id: String,
+    event: &'static str,
+    at: String,
+    incident: Typed<Incident>,
 }
 
 /// Who is paged, or who did it.
-fn who(it: &Value) -> String {
-    let incident = &it["incident"];
-    match text(&it["event"]) {
-        "opened" | "triggered" => view::assignees(incident),
-        _ => text(&incident["last_status_change_by"]["summary"]).to_owned(),
+fn who(line: &Line) -> Cell {
+    match line.event {
+        "opened" | "triggered" => Cell::new(view::assignees(&line.incident)),
+        _ => Cell::new(view::changed_by(&line.incident).unwrap_or_default()),
     }
 }
 
@@ -125,17 +129,17 @@ impl IncidentWatcher {
     ) -> anyhow::Result<()> {
         match news {
             Update::Reset => self.tracker.start_sync(changes.began()),
-            Update::Incident(incident) => self.observe(session, incident)?,
+            Update::Incident(incident) => self.observe(session, &incident)?,
             Update::Synced => {
                 if session.out.is_text() && self.tracker.is_first_sync() {
                     let open = self.tracker.open_count();
                     session.out.note(&format!("watching; {open} open now"));
                 }
                 for id in self.tracker.synced() {
-                    match incidents::get(client, &id).await {
+                    match client.incident(&id).await {
                         // It no longer exists.
                         Err(Error::NotFound { .. }) => {}
-                        answer => self.observe(session, answer?)?,
+                        answer => self.observe(session, &answer?)?,
                     }
                 }
             }
@@ -148,32 +152,37 @@ impl IncidentWatcher {
         Ok(())
     }
 
-    fn observe(&mut self, session: &mut Session, incident: Value) -> anyhow::Result<()> {
-        let happened = self.tracker.observe(&incident);
-        let wanted = self.urgency.as_deref().is_none_or(|urgency| urgency == text(&incident["urgency"]))
-            && (self.services.is_empty()
-                || self.services.iter().any(|id| id == text(&incident["service"]["id"])));
+    fn observe(&mut self, session: &mut Session, incident: &Typed<Incident>) -> anyhow::Result<()> {
+        let happened = self.tracker.observe(incident);
+        let wanted = self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())
+            && (self.services.is_empty() || self.services.contains(&incident.service.id));
         for what in happened.into_iter().filter(|_| wanted) {
-            self.print(session, what, &incident)?;
+            self.print(session, what, incident)?;
         }
         Ok(())
     }
 
-    fn print(&mut self, session: &mut Session, what: IncidentChange, incident: &Value) -> anyhow::Result<()> {
+    fn print(
+        &mut self,
+        session: &mut Session,
+        what: IncidentChange,
+        incident: &Typed<Incident>,
+    ) -> anyhow::Result<()> {
         let opened = what == IncidentChange::Opened;
-        let at = if opened { &incident["created_at"] } else { &incident["last_status_change_at"] };
-        let event = json!({"id": incident["id"], "event": what.as_str(), "at": at, "incident": incident});
+        let at = if opened { &incident.created_at } else { &incident.last_status_change_at };
+        let line = Line {
+            id: incident.head.id.clone(),
+            event: what.as_str(),
+            at: at.clone(),
+            incident: incident.clone(),
+        };
         let now = session.now();
-        session.out.print_item("incident", &event, &COLUMNS, now)?;
+        session.out.print_item("incident", &line, &COLUMNS, now)?;
         if !opened {
             return Ok(());
         }
         if self.notify {
-            notify::notify(&format!(
-                "{}: {}",
-                text(&incident["service"]["summary"]),
-                view::headline(incident)
-            ));
+            notify::notify(&format!("{}: {}", incident.service.name(), view::headline(incident)));
         }
         if let Some(jobs) = &mut self.jobs
             && let Err(reason) = jobs.add(incident)

@@ -14,7 +14,8 @@ use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{count_of, field, items, names, text};
+use crate::incidents::view::count_of;
+use crate::loose::{field, items, names, text};
 use crate::object::{NamePart, Object, Removal, takes};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking};
 use crate::session::Session;
@@ -107,7 +108,7 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
     let content = content(&args.file)?;
     let client = session.client().await?;
     let ids = lookup::ids(&client, Kind::User, &args.user).await?;
-    let users: Vec<_> = ids.into_iter().map(|id| lookup::reference(Kind::User, id)).collect();
+    let users: Vec<_> = ids.into_iter().map(|id| crate::loose::reference(Kind::User, id)).collect();
     let mut calendar = json!({"name": args.name, "users": users, "ical": content});
     if let Some(zone) = args.zone {
         calendar["time_zone"] = zone.into();

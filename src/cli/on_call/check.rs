@@ -9,7 +9,8 @@ use serde_json::Value;
 
 use super::mail_relays::MailRelays;
 use crate::error::Exit;
-use crate::incidents::view::{count_of, items, text};
+use crate::incidents::view::count_of;
+use crate::loose::{items, text};
 use crate::output::{Tone, escape};
 use crate::session::Session;
 use crate::time_args;
@@ -52,7 +53,9 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let mut check = client.fetch(&request, "check").await?;
     // Without the state of the relays, the rest of the check still holds.
     if let Ok(relays) = MailRelays::test(&client).await {
-        relays.add_to(&mut check);
+        let mut typed = pd_wire::tolerant::read(&check)?;
+        relays.add_to(&mut typed);
+        check = serde_json::to_value(typed)?;
     }
     let now = session.now();
     session.out.object("check", &check, |_| describe(&check, args.weeks), now)?;

@@ -7,8 +7,7 @@ use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::{field, summary, text, time_cell};
-use crate::lookup;
+use crate::loose::{field, summary, text, time_cell};
 use crate::object::{NamePart, Object, Removal, takes};
 use crate::output::{Column, column, escape, shrinking};
 use crate::session::Session;
@@ -88,8 +87,8 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         (Some(user), _) => (Kind::User, user),
         (None, schedule) => (Kind::Schedule, schedule.unwrap_or_default()),
     };
-    let of = lookup::find(&client, kind, &given).await?;
-    let body = json!({"feed": {"of": lookup::reference(kind, of["id"].clone())}});
+    let of = crate::loose::find(&client, kind, &given).await?;
+    let body = json!({"feed": {"of": crate::loose::reference(kind, of["id"].clone())}});
     let what = format!("create a feed of the shifts of {}", escape(text(&of["name"])));
     if let Some(exit) = args.dry.report(session, "feed", &body["feed"], &what)? {
         return Ok(exit);

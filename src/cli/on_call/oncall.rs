@@ -8,8 +8,8 @@ use pd_client::{Client, Request, pages};
 use serde_json::{Value, json};
 
 use crate::error::Exit;
-use crate::incidents::view::{items, summary, text, time_cell};
 use crate::lookup;
+use crate::loose::{items, summary, text, time_cell};
 use crate::output::{Cell, Column, Format, column, escape, shrinking};
 use crate::session::Session;
 use crate::time_args::ZoneArgs;

@@ -12,8 +12,7 @@ use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{field, summary, text, time_cell};
-use crate::lookup;
+use crate::loose::{field, summary, text, time_cell};
 use crate::output::{Column, TimeFormat, column, escape, shrinking};
 use crate::session::Session;
 use crate::time_args::{Direction, WallClock, length};
@@ -145,8 +144,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let schedule = lookup::find(&client, Kind::Schedule, &args.schedule).await?;
-    let user = lookup::find(&client, Kind::User, &args.user).await?;
+    let schedule = crate::loose::find(&client, Kind::Schedule, &args.schedule).await?;
+    let user = crate::loose::find(&client, Kind::User, &args.user).await?;
     let clock = args.clock.clock(&schedule, now)?;
     let start = clock.parse_start(&args.start)?;
     let end = match (&args.end, args.length) {
@@ -159,7 +158,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     }
     let (who, name) = (escape(text(&user["name"])), escape(text(&schedule["name"])));
     let shift = |start: Timestamp, end: Timestamp| format!("in {name} {}", clock.format_span(start, end));
-    let user = lookup::reference(Kind::User, user["id"].clone());
+    let user = crate::loose::reference(Kind::User, user["id"].clone());
     let cover = json!({"start": start.to_iso(), "end": end.to_iso(), "user": user});
     if let Some(exit) =
         args.dry.report(session, "override", &cover, &format!("put {who} on call {}", shift(start, end)))?
@@ -179,7 +178,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
 async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let schedule = lookup::find(&client, Kind::Schedule, &args.schedule).await?;
+    let schedule = crate::loose::find(&client, Kind::Schedule, &args.schedule).await?;
     let clock = args.clock.clock(&schedule, now)?;
     let since = clock.parse(&args.since, Direction::Near)?;
     let until = match &args.until {
@@ -198,7 +197,7 @@ async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
 async fn delete(session: &mut Session, args: Delete) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let schedule = lookup::find(&client, Kind::Schedule, &args.schedule).await?;
+    let schedule = crate::loose::find(&client, Kind::Schedule, &args.schedule).await?;
     let gone = json!({"id": args.id, "type": "override"});
     let what = format!("delete the override {} of {}", escape(&args.id), escape(text(&schedule["name"])));
     if let Some(exit) = args.dry.report(session, "override", &gone, &what)? {

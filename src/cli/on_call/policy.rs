@@ -10,10 +10,10 @@ use serde_json::Value;
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::{field, items, labelled, names, text};
-use crate::object::{Deletion, Name, NamePart, Object, head, takes};
+use crate::loose::{field, head, items, labelled, names, text};
+use crate::object::{Deletion, Name, NamePart, Object, takes};
 use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking, wide};
-use crate::references::BY_SERVICES;
+use crate::references::UsedBy;
 use crate::session::Session;
 use crate::{lookup, time_args};
 
@@ -92,7 +92,7 @@ const COLUMNS: [Column; 6] = [
 ];
 
 const POLICIES: Object =
-    Object { describe, used_by: Some(BY_SERVICES), ..Object::new(Kind::Policy, &COLUMNS) };
+    Object { describe, used_by: Some(UsedBy::Services), ..Object::new(Kind::Policy, &COLUMNS) };
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
@@ -139,7 +139,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     for names in &args.levels {
         let mut level = Level { delay: length(args.wait.as_secs()), ..Level::default() };
         for name in names.split(',') {
-            let (kind, it) = lookup::find_target(&client, name).await?;
+            let (kind, it) = crate::loose::find_target(&client, name).await?;
             level.targets.push(Target {
                 user: it["email"].as_str().map(str::to_owned),
                 schedule: (kind == Kind::Schedule).then(|| text(&it["name"]).to_owned()),

@@ -14,9 +14,9 @@ use pd_wire::rest::report::Report;
 use serde_json::{Value, json};
 
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{field, text};
 use crate::input::file_or_stdin;
 use crate::lookup;
+use crate::loose::field;
 use crate::output::{Cell, Column, column, escape, shrinking};
 use crate::session::{Session, find_incident};
 use crate::time_args::{self, Direction, ZoneArgs};
@@ -173,7 +173,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         }
         Command::Rate { incident, worth_it } => {
             let (incident, now) = (find_incident(&client, incident).await?, session.now());
-            let path = format!("/incidents/{}/rating", text(&incident["id"]));
+            let path = format!("/incidents/{}/rating", incident.head.id);
             let rating = incidents::submit(
                 &client,
                 Method::PUT,
@@ -184,7 +184,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             .await?;
             let said = format!(
                 "#{} was {}worth a page",
-                incident["incident_number"],
+                incident.incident_number,
                 if worth_it { "" } else { "not " }
             );
             session.out.object("rating", &rating, |_| said, now)?;

@@ -15,11 +15,10 @@ use serde_json::Value;
 
 use super::gantt::{Frame, Row, draw};
 use crate::error::Exit;
-use crate::incidents::view::{field, items, names, text};
-use crate::lookup;
+use crate::loose::{field, items, names, text};
 use crate::object::{Deletion, NamePart, Object, takes};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking};
-use crate::references::BY_POLICIES;
+use crate::references::UsedBy;
 use crate::session::Session;
 use crate::time_args::{self, Direction, WallClock};
 
@@ -101,7 +100,7 @@ const COLUMNS: [Column; 4] = [
     column("ID", |it, _| field(it, "id")),
 ];
 
-const SCHEDULES: Object = Object { used_by: Some(BY_POLICIES), ..Object::new(Kind::Schedule, &COLUMNS) };
+const SCHEDULES: Object = Object { used_by: Some(UsedBy::Policies), ..Object::new(Kind::Schedule, &COLUMNS) };
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
@@ -116,7 +115,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 async fn show(session: &mut Session, args: Show) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let known = lookup::find(&client, Kind::Schedule, &args.schedule).await?;
+    let known = crate::loose::find(&client, Kind::Schedule, &args.schedule).await?;
     let clock = WallClock::of(Some(&args.zone), Some(text(&known["time_zone"])), now)?;
     let from = clock.parse(args.since.as_deref().unwrap_or("today"), Direction::Near)?;
     let zone = clock.zone;

@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::{field, items, text};
 use crate::lookup;
-use crate::object::{Name, NamePart, Object, head, takes};
+use crate::loose::{field, head, items, text};
+use crate::object::{Name, NamePart, Object, takes};
 use crate::output::{Column, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -77,7 +77,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::List(args) => TEAMS.list(session, args).await,
         Command::Show(args) => {
             let client = session.client().await?;
-            let mut team = lookup::find(&client, Kind::Team, &args.name).await?;
+            let mut team = crate::loose::find(&client, Kind::Team, &args.name).await?;
             let members = Request::get(format!("/teams/{}/members", text(&team["id"])));
             team["members"] = json!(pages::all(&client, &members, "members").await?);
             TEAMS.print(session, &team, |_| describe(&team))

@@ -9,9 +9,9 @@ use super::user::contact::{POLL_INTERVAL, RESULT_TIMEOUT, has_news};
 use super::user::describe_health;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::{field, labelled, names, text};
 use crate::lookup;
-use crate::object::{Name, NamePart, Object, Removal, head, takes};
+use crate::loose::{field, head, labelled, names, text};
+use crate::object::{Name, NamePart, Object, Removal, takes};
 use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking};
 use crate::session::Session;
 

@@ -8,8 +8,8 @@ use pd_base::kind::Kind;
 use serde_json::Value;
 
 use crate::error::Exit;
-use crate::incidents::view::{field, items, names, text};
-use crate::object::{Name, NamePart, Object, head, takes, title};
+use crate::loose::{field, head, items, names, text};
+use crate::object::{Name, NamePart, Object, takes, title};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 

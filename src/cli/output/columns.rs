@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::super::error::CliError;
 use super::escape::escape;
-use super::table::Column;
+use super::table::FilledColumn;
 use super::time::TimeFormat;
 
 /// A column to sort by, as it was typed: `-` before it reverses the order.
@@ -39,7 +39,10 @@ impl Sort {
 ///
 /// # Errors
 /// An unknown name; the hint lists the known ones.
-pub(super) fn choose<'c>(columns: &'c [Column], names: &[String]) -> Result<Vec<&'c Column>, CliError> {
+pub(super) fn choose<'c, 'a>(
+    columns: &'c [FilledColumn<'a>],
+    names: &[String],
+) -> Result<Vec<&'c FilledColumn<'a>>, CliError> {
     names.iter().map(|name| find(columns, name)).collect()
 }
 
@@ -48,7 +51,7 @@ pub(super) fn choose<'c>(columns: &'c [Column], names: &[String]) -> Result<Vec<
 /// # Errors
 /// As [`choose`].
 pub(super) fn check(
-    columns: &[Column],
+    columns: &[FilledColumn<'_>],
     names: &[String],
     sort: Option<&Sort>,
     filter: &[(String, String)],
@@ -59,44 +62,43 @@ pub(super) fn check(
     Ok(())
 }
 
-/// `items` sorted by a column. Times and numbers sort as such; empty cells come last either way.
+/// `rows` sorted by a column. Times and numbers sort as such; empty cells come last either way.
 ///
 /// # Errors
 /// As [`choose`].
 pub(super) fn sorted(
-    items: &[Value],
-    columns: &[Column],
+    rows: Vec<usize>,
+    columns: &[FilledColumn<'_>],
     sort: &Sort,
     now: Timestamp,
-) -> Result<Vec<Value>, CliError> {
+) -> Result<Vec<usize>, CliError> {
     let column = find(columns, &sort.column)?;
     // Exact times: `3m ago` does not sort.
     let moment = TimeFormat { now, relative: false, local: false };
-    let texts: Vec<String> = items.iter().map(|it| (column.cell)(it, &moment).to_string()).collect();
+    let texts: Vec<String> = rows.iter().map(|&row| (column.cell)(row, &moment).to_string()).collect();
     let kind = ColumnType::of(&texts);
-    let mut keyed: Vec<(Key, &Value)> = texts.iter().map(|text| kind.key(text)).zip(items).collect();
+    let mut keyed: Vec<(Key, usize)> = texts.iter().map(|text| kind.key(text)).zip(rows).collect();
     keyed.sort_by(|(a, _), (b, _)| a.compare(b, sort.descending));
-    Ok(keyed.into_iter().map(|(_, item)| item.clone()).collect())
+    Ok(keyed.into_iter().map(|(_, row)| row).collect())
 }
 
-/// The `items` whose columns contain the texts, in any letter case.
+/// The `rows` whose columns contain the texts, in any letter case.
 ///
 /// # Errors
 /// As [`choose`].
 pub(super) fn filtered(
-    items: &[Value],
-    columns: &[Column],
+    mut rows: Vec<usize>,
+    columns: &[FilledColumn<'_>],
     filter: &[(String, String)],
     now: Timestamp,
-) -> Result<Vec<Value>, CliError> {
+) -> Result<Vec<usize>, CliError> {
     let moment = TimeFormat { now, relative: false, local: false };
-    let mut left: Vec<&Value> = items.iter().collect();
     for (name, text) in filter {
         let column = find(columns, name)?;
         let text = text.to_lowercase();
-        left.retain(|it| (column.cell)(it, &moment).to_string().to_lowercase().contains(&text));
+        rows.retain(|&row| (column.cell)(row, &moment).to_string().to_lowercase().contains(&text));
     }
-    Ok(left.into_iter().cloned().collect())
+    Ok(rows)
 }
 
 /// The fields called `names` of an object, as its columns; `service.summary` is a nested one.
@@ -124,10 +126,10 @@ pub(super) fn plain(value: &Value) -> String {
     }
 }
 
-fn find<'c>(columns: &'c [Column], name: &str) -> Result<&'c Column, CliError> {
+fn find<'c, 'a>(columns: &'c [FilledColumn<'a>], name: &str) -> Result<&'c FilledColumn<'a>, CliError> {
     let plain = name.replace(['_', ' '], "-");
     columns.iter().find(|column| column.name().eq_ignore_ascii_case(&plain)).ok_or_else(|| {
-        let known: Vec<String> = columns.iter().map(Column::name).collect();
+        let known: Vec<String> = columns.iter().map(FilledColumn::name).collect();
         unknown("column", name, &known.iter().map(String::as_str).collect::<Vec<_>>())
     })
 }
@@ -208,9 +210,9 @@ impl Key {
     }
 }
 
-impl Column {
+impl FilledColumn<'_> {
     /// Name for `--columns`.
-    pub(crate) fn name(&self) -> String {
+    fn name(&self) -> String {
         self.title.to_lowercase().replace(' ', "-")
     }
 }
@@ -221,21 +223,18 @@ mod tests {
     use proptest::prelude::*;
     use serde_json::json;
 
-    use super::super::table::{Cell, column, wide};
+    use super::super::table::{Cell, Column, column, fill, wide};
     use super::*;
 
-    fn cell(value: &Value) -> Cell {
-        Cell::new(value.as_str().unwrap_or_default())
-    }
-
-    const COLUMNS: [Column; 2] =
-        [column("THE ONE", |it, _| cell(&it["one"])), wide("OTHER", |it, _| cell(&it["other"]))];
+    const COLUMNS: [Column<String>; 2] =
+        [column("THE ONE", |text, _| Cell::new(text)), wide("OTHER", |_, _| Cell::default())];
 
     fn order(values: &[&str], sort: &str) -> Vec<String> {
-        let items: Vec<_> = values.iter().map(|value| json!({"one": value})).collect();
+        let items: Vec<_> = values.iter().map(|&value| value.to_owned()).collect();
         let sort = Sort::parse(&format!("{sort}the-one").replace("--", "-")).unwrap();
-        let sorted = sorted(&items, &COLUMNS, &sort, Timestamp::EPOCH).unwrap();
-        sorted.iter().map(|it| it["one"].as_str().unwrap().to_owned()).collect()
+        let sorted =
+            sorted((0..items.len()).collect(), &fill(&COLUMNS, &items), &sort, Timestamp::EPOCH).unwrap();
+        sorted.iter().map(|&row| items[row].clone()).collect()
     }
 
     #[test]
@@ -258,7 +257,8 @@ mod tests {
     fn columns_have_names() {
         let names = |given: &[&str]| -> Result<Vec<String>, String> {
             let given: Vec<_> = given.iter().map(|&name| name.to_owned()).collect();
-            let chosen = choose(&COLUMNS, &given).map_err(|error| error.full_text())?;
+            let columns = fill(&COLUMNS, &[] as &[String]);
+            let chosen = choose(&columns, &given).map_err(|error| error.full_text())?;
             Ok(chosen.iter().map(|column| column.name()).collect())
         };
         assert_eq!(names(&["OTHER", "the one", "The_One"]).unwrap(), ["other", "the-one", "the-one"]);
@@ -271,15 +271,15 @@ mod tests {
 
     #[test]
     fn filters_by_what_a_column_has() {
-        let items: Vec<_> = ["Disk full", "disk slow", "net"].iter().map(|it| json!({"one": it})).collect();
+        let items = ["Disk full", "disk slow", "net"].map(str::to_owned);
         let filter = |text: &str| {
             let filter =
                 vec![("the-one".to_owned(), text.to_owned()), ("the-one".to_owned(), "s".to_owned())];
-            filtered(&items, &COLUMNS, &filter, Timestamp::EPOCH).unwrap().len()
+            filtered(vec![0, 1, 2], &fill(&COLUMNS, &items), &filter, Timestamp::EPOCH).unwrap().len()
         };
         assert_eq!((filter("DISK"), filter("slow"), filter("net")), (2, 1, 0));
         let nope = [("nope".to_owned(), String::new())];
-        assert!(filtered(&items, &COLUMNS, &nope, Timestamp::EPOCH).is_err());
+        assert!(filtered(vec![0, 1, 2], &fill(&COLUMNS, &items), &nope, Timestamp::EPOCH).is_err());
     }
 
     #[test]

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::columns::plain;
 use super::escape::escape;
-use super::table::Column;
+use super::table::FilledColumn;
 use super::time::TimeFormat;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -50,15 +50,15 @@ fn is_formula(text: &str) -> bool {
 }
 
 pub(super) fn columns(
-    items: &[Value],
-    columns: &[&Column],
+    rows: &[usize],
+    columns: &[&FilledColumn<'_>],
     moment: &TimeFormat,
     header: bool,
     reader: Audience,
 ) -> io::Result<String> {
     let head = header.then(|| columns.iter().map(|column| column.title.to_lowercase()).collect::<Vec<_>>());
-    let row = |item: &Value| columns.iter().map(|column| (column.cell)(item, moment).into_text()).collect();
-    reader.lines(head.into_iter().chain(items.iter().map(row)))
+    let cells = |&row: &usize| columns.iter().map(|column| (column.cell)(row, moment).into_text()).collect();
+    reader.lines(head.into_iter().chain(rows.iter().map(cells)))
 }
 
 /// An object's fields, without lists and nested objects.

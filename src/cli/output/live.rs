@@ -2,56 +2,55 @@
 
 use anstream::ColorChoice;
 use pd_base::time::Timestamp;
-use serde_json::Value;
 
 use super::super::error::CliError;
-use super::{Column, Format, Output, Tone, csv, escape, escape_json, table, yaml};
+use super::{Column, Format, Item, Output, Tone, csv, escape_json, id_of, table, yaml};
 
 impl Output {
     /// Writes one of many objects that arrive one by one, on a line of its own.
     ///
     /// # Errors
     /// The stream fails, a column is unknown, or a filter or template fails.
-    pub(crate) fn print_item(
+    pub(crate) fn print_item<T>(
         &mut self,
         kind: &str,
-        item: &Value,
-        columns: &[Column],
+        item: &impl Item<T>,
+        columns: &[Column<T>],
         now: Timestamp,
     ) -> anyhow::Result<()> {
         if self.options.sort.is_some() {
             let hint = "leave out --sort, or print the list once";
             return Err(CliError::usage("live output cannot be sorted", hint).into());
         }
-        if self.filter_and_sort(std::slice::from_ref(item), columns, now)?.is_empty() {
+        let columns = &table::fill(columns, std::slice::from_ref(item));
+        if self.filter_and_sort(1, columns, now)?.is_empty() {
             return Ok(());
         }
-        let id = || escape(item["id"].as_str().unwrap_or_default());
+        let item = &serde_json::to_value(item)?;
         if self.options.quiet {
-            return Ok(self.text(&id())?);
+            return Ok(self.text(&id_of(item))?);
         }
         if let Some(shape) = self.options.transformation.clone() {
             let text = self.transform(&shape, item, now)?;
             return Ok(self.write_exact(&text)?);
         }
         let moment = self.time_format(now);
-        let one = std::slice::from_ref(item);
         let text = match self.format() {
-            Format::Name => format!("{kind}/{}", id()),
+            Format::Name => format!("{kind}/{}", id_of(item)),
             Format::Json | Format::Jsonl => escape_json(&item.to_string()),
             Format::Yaml => format!("---\n{}", yaml(item)?),
             Format::Csv => {
                 let header = self.options.header && !std::mem::replace(&mut self.is_header_written, true);
                 let reader = self.csv_reader();
-                let text = csv::columns(one, &self.select_columns(columns, true)?, &moment, header, reader)?;
+                let text = csv::columns(&[0], &self.select_columns(columns, true)?, &moment, header, reader)?;
                 return Ok(self.write_exact(&text)?);
             }
             format @ (Format::Table | Format::Wide) => {
                 let columns = self.select_columns(columns, format == Format::Wide)?;
                 if self.terminal {
-                    table::spaced(item, &columns, &moment)
+                    table::spaced(0, &columns, &moment)
                 } else {
-                    table::tabbed(one, &columns, &moment)
+                    table::tabbed(&[0], &columns, &moment)
                 }
             }
         };
@@ -67,19 +66,20 @@ impl Output {
     ///
     /// # Errors
     /// The stream fails, or a column is unknown.
-    pub(crate) fn redraw(
+    pub(crate) fn redraw<T>(
         &mut self,
-        items: &[Value],
-        columns: &[Column],
+        items: &[impl Item<T>],
+        columns: &[Column<T>],
         below: &str,
         now: Timestamp,
     ) -> anyhow::Result<()> {
-        let items = self.filter_and_sort(items, columns, now)?;
+        let columns = &table::fill(columns, items);
+        let rows = self.filter_and_sort(items.len(), columns, now)?;
         let columns = self.select_columns(columns, self.format() == Format::Wide)?;
         let most = super::terminal_size().1.saturating_sub(4).max(1);
-        let shown = &items[..items.len().min(most)];
+        let shown = &rows[..rows.len().min(most)];
         let table = table::fitted(shown, &columns, &self.time_format(now), self.options.header, None);
-        let more = items.len() - shown.len();
+        let more = rows.len() - shown.len();
         let more = if more > 0 { format!("… and {more} more\n") } else { String::new() };
         let mut text = format!("{table}{more}{}", Tone::Faint.paint(below));
         if self.data.current_choice() == ColorChoice::Never {

@@ -7,6 +7,7 @@ mod columns;
 mod csv;
 mod escape;
 mod jq;
+mod list;
 mod live;
 mod pager;
 mod progress;
@@ -15,7 +16,6 @@ mod table;
 mod template;
 mod time;
 
-use std::borrow::Cow;
 use std::io::{self, IsTerminal as _, Write as _};
 
 use anstream::{AutoStream, ColorChoice};
@@ -29,7 +29,7 @@ pub(super) use escape::{escape, escape_json, escape_lines};
 pub(super) use jq::Filter;
 pub(super) use progress::Bar;
 pub(super) use sandbox::run_if_helper;
-pub(super) use table::{Cell, Column, Tone, column, shrinking, wide};
+pub(super) use table::{Cell, Column, Item, Tone, column, shrinking, wide};
 pub(super) use template::Template;
 pub(super) use time::{TimeFormat, span};
 
@@ -160,14 +160,6 @@ impl Output {
         self.may_page = true;
     }
 
-    /// Checks the names of columns before anything is done.
-    ///
-    /// # Errors
-    /// An unknown name.
-    pub(super) fn check_columns(&self, columns: &[Column]) -> Result<(), CliError> {
-        columns::check(columns, &self.options.columns, self.options.sort.as_ref(), &self.options.filter)
-    }
-
     pub(super) fn is_quiet(&self) -> bool {
         self.options.quiet
     }
@@ -256,81 +248,6 @@ impl Output {
         }
     }
 
-    /// Writes a list of objects of one kind.
-    ///
-    /// # Errors
-    /// The stream fails, a column is unknown, or a filter or template fails.
-    pub(super) fn list(
-        &mut self,
-        kind: &str,
-        items: &[Value],
-        columns: &[Column],
-        now: Timestamp,
-    ) -> anyhow::Result<()> {
-        let picked = self.filter_and_sort(items, columns, now)?;
-        let items = &*picked;
-        if let Some(shape) = &self.options.transformation {
-            let text = self.transform(shape, &Value::Array(items.to_vec()), now)?;
-            return Ok(self.write_exact(&text)?);
-        }
-        let id = |item: &Value| escape(item["id"].as_str().unwrap_or_default());
-        if self.options.quiet {
-            return Ok(self.text(&items.iter().map(id).collect::<Vec<_>>().join("\n"))?);
-        }
-        let text = match self.format() {
-            Format::Name => {
-                items.iter().map(|item| format!("{kind}/{}", id(item))).collect::<Vec<_>>().join("\n")
-            }
-            Format::Json => pretty(&Value::Array(items.to_vec())),
-            Format::Jsonl => {
-                items.iter().map(|item| escape_json(&item.to_string())).collect::<Vec<_>>().join("\n")
-            }
-            Format::Yaml => yaml(&Value::Array(items.to_vec()))?,
-            Format::Csv => {
-                let columns = self.select_columns(columns, true)?;
-                let reader = self.csv_reader();
-                let text =
-                    csv::columns(items, &columns, &self.time_format(now), self.options.header, reader)?;
-                return Ok(self.write_exact(&text)?);
-            }
-            format @ (Format::Table | Format::Wide) => {
-                let columns = self.select_columns(columns, format == Format::Wide)?;
-                let moment = self.time_format(now);
-                if self.terminal {
-                    table::fitted(items, &columns, &moment, self.options.header, None)
-                } else {
-                    table::tabbed(items, &columns, &moment)
-                }
-            }
-        };
-        Ok(self.text(&text)?)
-    }
-
-    /// The rows after `--filter` and `--sort`.
-    fn filter_and_sort<'i>(
-        &self,
-        items: &'i [Value],
-        columns: &[Column],
-        now: Timestamp,
-    ) -> Result<Cow<'i, [Value]>, CliError> {
-        let mut picked = Cow::Borrowed(items);
-        if !self.options.filter.is_empty() {
-            picked = Cow::Owned(columns::filtered(&picked, columns, &self.options.filter, now)?);
-        }
-        if let Some(sort) = &self.options.sort {
-            picked = Cow::Owned(columns::sorted(&picked, columns, sort, now)?);
-        }
-        Ok(picked)
-    }
-
-    /// The selected columns, or the default ones.
-    fn select_columns<'c>(&self, columns: &'c [Column], wide: bool) -> Result<Vec<&'c Column>, CliError> {
-        if self.options.columns.is_empty() {
-            return Ok(columns.iter().filter(|column| wide || !column.wide).collect());
-        }
-        columns::choose(columns, &self.options.columns)
-    }
-
     /// Applies a filter or template to the data.
     fn transform(&self, shape: &Transformation, value: &Value, now: Timestamp) -> anyhow::Result<String> {
         let option = match shape {
@@ -352,15 +269,25 @@ impl Output {
     pub(super) fn object(
         &mut self,
         kind: &str,
-        object: &Value,
+        object: &(impl Serialize + ?Sized),
         describe: impl FnOnce(&TimeFormat) -> String,
+        now: Timestamp,
+    ) -> anyhow::Result<()> {
+        self.write_object(kind, &serde_json::to_value(object)?, Box::new(describe), now)
+    }
+
+    fn write_object(
+        &mut self,
+        kind: &str,
+        object: &Value,
+        describe: Box<dyn FnOnce(&TimeFormat) -> String + '_>,
         now: Timestamp,
     ) -> anyhow::Result<()> {
         if let Some(shape) = &self.options.transformation {
             let text = self.transform(shape, object, now)?;
             return Ok(self.write_exact(&text)?);
         }
-        let id = escape(object["id"].as_str().unwrap_or_default());
+        let id = id_of(object);
         if self.options.quiet {
             return Ok(self.text(&id)?);
         }
@@ -470,6 +397,11 @@ impl Output {
             let _ = writeln!(self.messages, "{bold}hint:{bold:#} {hint}");
         }
     }
+}
+
+/// The id that `-q` and `-o name` print, of an object of any kind.
+fn id_of(object: &Value) -> String {
+    escape(object["id"].as_str().unwrap_or_default())
 }
 
 /// Indented JSON.

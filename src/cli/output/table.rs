@@ -2,7 +2,8 @@
 
 use anstyle::{AnsiColor, Style};
 use comfy_table::{ColumnConstraint, ContentArrangement, Row, Table, Width};
-use serde_json::Value;
+use pd_client::Typed;
+use serde::Serialize;
 
 use super::escape::escape;
 use super::time::TimeFormat;
@@ -52,6 +53,11 @@ impl Cell {
         Self { text: text.as_ref().to_owned(), tone: Tone::Plain }
     }
 
+    /// Empty without a text.
+    pub(crate) fn optional(text: &Option<String>) -> Self {
+        text.as_ref().map(Self::new).unwrap_or_default()
+    }
+
     /// The text without escapes.
     pub(super) fn into_text(self) -> String {
         self.text
@@ -73,40 +79,77 @@ impl std::fmt::Display for Cell {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Column {
+/// A column of a list of `T`.
+pub(crate) struct Column<T = serde_json::Value> {
     pub(crate) title: &'static str,
     /// Whether only `-o wide` and CSV have it.
     pub(crate) wide: bool,
     /// Whether it shrinks on a narrow terminal.
     pub(crate) shrinks: bool,
-    pub(crate) cell: fn(&Value, &TimeFormat) -> Cell,
+    pub(crate) cell: fn(&T, &TimeFormat) -> Cell,
 }
 
 /// A column that is always shown.
-pub(crate) const fn column(title: &'static str, cell: fn(&Value, &TimeFormat) -> Cell) -> Column {
+pub(crate) const fn column<T>(title: &'static str, cell: fn(&T, &TimeFormat) -> Cell) -> Column<T> {
     Column { title, wide: false, shrinks: false, cell }
 }
 
 /// A column that is always shown, but shrinks on a narrow terminal.
-pub(crate) const fn shrinking(title: &'static str, cell: fn(&Value, &TimeFormat) -> Cell) -> Column {
+pub(crate) const fn shrinking<T>(title: &'static str, cell: fn(&T, &TimeFormat) -> Cell) -> Column<T> {
     Column { shrinks: true, ..column(title, cell) }
 }
 
 /// A column of the wide format only.
-pub(crate) const fn wide(title: &'static str, cell: fn(&Value, &TimeFormat) -> Cell) -> Column {
+pub(crate) const fn wide<T>(title: &'static str, cell: fn(&T, &TimeFormat) -> Cell) -> Column<T> {
     Column { wide: true, ..column(title, cell) }
+}
+
+/// An item of a list: columns read its fields, and programs get its JSON.
+pub(crate) trait Item<T>: Serialize {
+    fn fields(&self) -> &T;
+}
+
+impl<T: Serialize> Item<T> for T {
+    fn fields(&self) -> &T {
+        self
+    }
+}
+
+impl<T> Item<T> for Typed<T> {
+    fn fields(&self) -> &T {
+        self
+    }
+}
+
+/// A column with the items of a list, which it knows by their rows: what prints lists exists once for all types.
+pub(super) struct FilledColumn<'a> {
+    pub(super) title: &'static str,
+    pub(super) wide: bool,
+    shrinks: bool,
+    pub(super) cell: CellOfRow<'a>,
+}
+
+type CellOfRow<'a> = Box<dyn Fn(usize, &TimeFormat) -> Cell + 'a>;
+
+pub(super) fn fill<'a, T>(columns: &'a [Column<T>], items: &'a [impl Item<T>]) -> Vec<FilledColumn<'a>> {
+    let fill_one = |column: &'a Column<T>| FilledColumn {
+        title: column.title,
+        wide: column.wide,
+        shrinks: column.shrinks,
+        cell: Box::new(move |row, moment| (column.cell)(items[row].fields(), moment)),
+    };
+    columns.iter().map(fill_one).collect()
 }
 
 /// Lines as wide as the terminal, or as `width`; longer cells are cut with `…`.
 pub(super) fn fitted(
-    items: &[Value],
-    columns: &[&Column],
+    rows: &[usize],
+    columns: &[&FilledColumn<'_>],
     moment: &TimeFormat,
     header: bool,
     width: Option<u16>,
 ) -> String {
-    if items.is_empty() {
+    if rows.is_empty() {
         return String::new();
     }
     let mut table = Table::new();
@@ -118,8 +161,8 @@ pub(super) fn fitted(
         table.set_header(columns.iter().map(|column| column.title));
     }
     let mut tones = Vec::new();
-    for item in items {
-        let cells: Vec<_> = columns.iter().map(|column| (column.cell)(item, moment)).collect();
+    for &row in rows {
+        let cells: Vec<_> = columns.iter().map(|column| (column.cell)(row, moment)).collect();
         tones.push(cells.iter().map(|cell| cell.tone).collect::<Vec<_>>());
         let mut row = Row::from(cells.iter().map(Cell::shown));
         row.max_height(1);
@@ -152,16 +195,16 @@ fn line_tones(rows: Vec<Vec<Tone>>, header: bool) -> impl Iterator<Item = Tone> 
 }
 
 /// Lines with tabs between the cells.
-pub(super) fn tabbed(items: &[Value], columns: &[&Column], moment: &TimeFormat) -> String {
-    let line = |item: &Value| {
-        columns.iter().map(|column| (column.cell)(item, moment).shown()).collect::<Vec<_>>().join("\t") + "\n"
+pub(super) fn tabbed(rows: &[usize], columns: &[&FilledColumn<'_>], moment: &TimeFormat) -> String {
+    let line = |&row: &usize| {
+        columns.iter().map(|column| (column.cell)(row, moment).shown()).collect::<Vec<_>>().join("\t") + "\n"
     };
-    items.iter().map(line).collect()
+    rows.iter().map(line).collect()
 }
 
 /// One line for a terminal, uncut, in the tone of its first cell with one.
-pub(super) fn spaced(item: &Value, columns: &[&Column], moment: &TimeFormat) -> String {
-    let cells: Vec<_> = columns.iter().map(|column| (column.cell)(item, moment)).collect();
+pub(super) fn spaced(row: usize, columns: &[&FilledColumn<'_>], moment: &TimeFormat) -> String {
+    let cells: Vec<_> = columns.iter().map(|column| (column.cell)(row, moment)).collect();
     let tone = line_tones(vec![cells.iter().map(|cell| cell.tone).collect()], false).next();
     let texts = cells.iter().map(Cell::shown).filter(|text| !text.is_empty());
     tone.unwrap_or_default().paint(&texts.collect::<Vec<_>>().join("  "))
@@ -169,21 +212,15 @@ pub(super) fn spaced(item: &Value, columns: &[&Column], moment: &TimeFormat) -> 
 
 #[cfg(test)]
 mod tests {
-    use pd_base::time::Timestamp;
-    use serde_json::json;
-
     use super::*;
+    use pd_base::time::Timestamp;
 
-    const NAME: Column = column("NAME", |it, _| Cell::new(it["name"].as_str().unwrap_or("")));
-    const TEXT: Column =
-        shrinking("TEXT", |it, _| Cell::new(it["text"].as_str().unwrap_or("")).tone(Tone::Bad));
-
-    fn items() -> Vec<Value> {
-        vec![
-            json!({"name": "a", "text": "short"}),
-            json!({"name": "longer", "text": "a text that is longer than the terminal is wide\x1b[2J"}),
-        ]
-    }
+    const COLUMNS: [Column<(&str, &str)>; 2] = [
+        column("NAME", |(name, _), _| Cell::new(name)),
+        shrinking("TEXT", |(_, text), _| Cell::new(text).tone(Tone::Bad)),
+    ];
+    const ITEMS: [(&str, &str); 2] =
+        [("a", "short"), ("longer", "a text that is longer than the terminal is wide\x1b[2J")];
 
     fn moment() -> TimeFormat {
         TimeFormat { now: Timestamp::EPOCH, relative: true, local: true }
@@ -191,7 +228,7 @@ mod tests {
 
     #[test]
     fn fits_the_terminal() {
-        let text = fitted(&items(), &[&NAME, &TEXT], &moment(), true, Some(40));
+        let text = fitted(&[0, 1], &Vec::from_iter(&fill(&COLUMNS, &ITEMS)), &moment(), true, Some(40));
         let plain = anstream::adapter::strip_str(&text).to_string();
         insta::assert_snapshot!(plain, @r"
         NAME    TEXT
@@ -204,7 +241,7 @@ mod tests {
 
     #[test]
     fn cuts_nothing_when_piped() {
-        let text = tabbed(&items(), &[&NAME, &TEXT], &moment());
+        let text = tabbed(&[0, 1], &Vec::from_iter(&fill(&COLUMNS, &ITEMS)), &moment());
         assert_eq!(text, "a\tshort\nlonger\ta text that is longer than the terminal is wide\\x1b[2J\n");
     }
 }

@@ -32,11 +32,10 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let bar = session.out.progress();
     let summary = bar.poll("copying", look, || offline::backup(&installation, &args.to))?;
     drop(bar);
-    let object = serde_json::to_value(&summary)?;
     let now = session.now();
     session.out.object(
         "backup",
-        &object,
+        &summary,
         |_| crate::incidents::view::backup_summary("wrote", &summary),
         now,
     )?;

@@ -2,12 +2,12 @@
 
 use clap::parser::ValueSource;
 use pd_client::contexts::{Contexts, TokenSource};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 
 use super::serve::InstallationArgs;
 use crate::error::Exit;
-use crate::incidents::view::field;
-use crate::output::{Column, Tone, column, shrinking};
+use crate::output::{Cell, Column, Tone, column, shrinking};
 use crate::session::{Session, env};
 
 /// Check or show configuration
@@ -57,40 +57,33 @@ fn check(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<Exit
         Some(email) => email.relays.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
         None => "none".to_owned(),
     };
-    let object = serde_json::json!({
-        "file": name,
-        "ok": true,
-        "listen": format!("{secure}://{}", config.listen),
-        "data": place.data(session)?.display().to_string(),
-        "incidents": config.store.incidents.to_string(),
-        "email": email,
-    });
-    let field = |key: &str| object[key].as_str().unwrap_or_default().to_owned();
-    let describe = |_: &crate::output::TimeFormat| {
-        format!(
-            "{name}: ok\nlisten\t{}\ndata\t{}\nincidents\t{}\ne-mail\t{email}",
-            field("listen"),
-            field("data"),
-            field("incidents"),
-        )
-    };
-    let now = session.now();
-    session.out.object("configuration", &object, describe, now)?;
+    let listen = format!("{secure}://{}", config.listen);
+    let (data, incidents) = (place.data(session)?.display().to_string(), config.store.incidents.to_string());
+    let text = format!("{name}: ok\nlisten\t{listen}\ndata\t{data}\nincidents\t{incidents}\ne-mail\t{email}");
+    let object = json!({"file": name, "ok": true, "listen": listen, "data": data, "incidents": incidents, "email": email});
+    session.out.object("configuration", &object, |_| text, session.now())?;
     Ok(Exit::Ok)
 }
 
-const KEY: Column = column("KEY", |it, _| field(it, "id"));
-const VALUE: Column = shrinking("VALUE", |it, _| field(it, "value"));
-const ORIGIN: Column = column("ORIGIN", |it, _| field(it, "origin").tone(Tone::Faint));
+/// A setting in the list.
+#[derive(Serialize)]
+struct Row {
+    id: &'static str,
+    value: String,
+    origin: String,
+}
+
+const COLUMNS: [Column<Row>; 3] = [
+    column("KEY", |row, _| Cell::new(row.id)),
+    shrinking("VALUE", |row, _| Cell::new(&row.value)),
+    column("ORIGIN", |row, _| Cell::new(&row.origin).tone(Tone::Faint)),
+];
 
 fn view(session: &mut Session, origin: bool) -> anyhow::Result<Exit> {
     let mut rows = connection_settings(session)?;
     rows.extend(options(session));
-    let rows: Vec<Value> = rows
-        .into_iter()
-        .map(|(key, value, origin)| json!({"id": key, "value": value, "origin": origin}))
-        .collect();
-    let columns: &[Column] = if origin { &[KEY, VALUE, ORIGIN] } else { &[KEY, VALUE] };
+    let rows: Vec<_> = rows.into_iter().map(|(id, value, origin)| Row { id, value, origin }).collect();
+    let columns = if origin { &COLUMNS[..] } else { &COLUMNS[..2] };
     session.out.list("setting", &rows, columns, session.now())?;
     Ok(Exit::Ok)
 }

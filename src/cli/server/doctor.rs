@@ -3,7 +3,8 @@
 mod machine;
 mod server;
 
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
 
 use crate::error::Exit;
 use crate::output::{Tone, escape};
@@ -28,7 +29,8 @@ Exit code: 0 no failures (there may be warnings), 1 failures.";
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {}
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "lowercase")]
 enum State {
     Ok,
     Warn,
@@ -53,7 +55,7 @@ impl State {
     }
 }
 
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 struct Finding {
     /// Subject, in a word or two.
     what: &'static str,
@@ -84,18 +86,12 @@ pub(crate) async fn run(session: &mut Session, _: Args) -> anyhow::Result<Exit> 
     let report = json!({
         "version": env!("CARGO_PKG_VERSION"),
         "at": session.now().to_iso(),
-        "state": worst.word(),
-        "findings": findings.iter().map(object).collect::<Vec<_>>(),
+        "state": worst,
+        "findings": findings,
     });
     let now = session.now();
     session.out.object("report", &report, |_| describe(&findings), now)?;
     Ok(if worst == State::Fail { Exit::Failed } else { Exit::Ok })
-}
-
-fn object(finding: &Finding) -> Value {
-    json!({
-        "what": finding.what, "state": finding.state.word(), "says": finding.says, "todo": finding.todo,
-    })
 }
 
 /// A line per finding, its fix below it, and a summary at the end.

@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use clap::builder::PossibleValuesParser;
 use http::Method;
-use pd_client::{Client, Request};
+use pd_client::{Client, Request, Typed};
 use pd_domain::channel::Channel;
-use serde_json::{Value, json};
+use pd_wire::rest::drill::{CanarySummary, Drill, DrillKind, NewDrill, Percentiles};
+use pd_wire::rest::envelope::One;
+use pd_wire::status::Status;
+use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{field, items, text, time_cell};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 use crate::time_args::length;
@@ -121,57 +123,54 @@ fn signed(typed: &str) -> Result<i64, String> {
     i64::try_from(length(long)?.as_millis()).map(|millis| sign * millis).map_err(|_| "too long".to_owned())
 }
 
-const KINDS: [Column; 3] = [
-    column("NAME", |it, _| field(it, "id")),
-    shrinking("WHAT", |it, _| field(it, "does")),
-    shrinking("NOW", |it, _| ready(it)),
+const KINDS: [Column<DrillKind>; 3] = [
+    column("NAME", |kind, _| Cell::new(&kind.id)),
+    shrinking("WHAT", |kind, _| Cell::new(&kind.does)),
+    shrinking("NOW", |kind, _| ready(kind)),
 ];
 
-fn ready(kind: &Value) -> Cell {
-    match kind["why_not"].as_str() {
+fn ready(kind: &DrillKind) -> Cell {
+    match &kind.why_not {
         Some(reason) => Cell::new(reason).tone(Tone::Warning),
         None => Cell::new("ready").tone(Tone::Good),
     }
 }
 
-const REPORTS: [Column; 9] = [
-    column("BEGUN", |it, at| time_cell(&it["begun_at"], at)),
-    column("NAME", |it, _| field(it, "kind")),
-    column("VERDICT", |it, _| {
-        let (name, tone) = verdict(it);
+const REPORTS: [Column<Drill>; 9] = [
+    column("BEGUN", |drill, at| Cell::new(at.show(&drill.begun_at))),
+    column("NAME", |drill, _| Cell::new(&drill.kind)),
+    column("VERDICT", |drill, _| {
+        let (name, tone) = verdict(drill);
         Cell::new(name).tone(tone)
     }),
-    column("ACCEPTED", |it, _| sum(it, "accepted")),
-    column("LOST", |it, _| sum(it, "lost")),
-    column("LATE", |it, _| sum(it, "late")),
-    column("REPEATED", |it, _| sum(it, "repeated")),
-    column("ID", |it, _| field(it, "id")),
-    Column { shrinks: true, ..wide("REASON", |it, _| field(it, "reason")) },
+    column("ACCEPTED", |drill, _| sum(drill, |canaries| canaries.accepted)),
+    column("LOST", |drill, _| sum(drill, |canaries| canaries.lost)),
+    column("LATE", |drill, _| sum(drill, |canaries| canaries.late)),
+    column("REPEATED", |drill, _| sum(drill, |canaries| canaries.repeated)),
+    column("ID", |drill, _| Cell::new(&drill.id)),
+    Column { shrinks: true, ..wide("REASON", |drill, _| Cell::optional(&drill.reason)) },
 ];
 
-/// Phases in which canaries are sent.
-const PHASES: [&str; 3] = ["before", "during", "after"];
-
 /// The result, or the phase of a running drill.
-fn verdict(drill: &Value) -> (&str, Tone) {
-    match drill["verdict"].as_str() {
+fn verdict(drill: &Drill) -> (&str, Tone) {
+    match drill.verdict.as_deref() {
         Some("passed") => ("passed", Tone::Good),
         Some("stopped") => ("stopped", Tone::Warning),
         Some(other) => (other, Tone::Bad),
-        None => (text(&drill["phase"]), Tone::Warning),
+        None => (&drill.phase, Tone::Warning),
     }
 }
 
-fn sum(drill: &Value, name: &str) -> Cell {
-    Cell::new(PHASES.iter().filter_map(|phase| drill[phase][name].as_u64()).sum::<u64>().to_string())
+fn sum(drill: &Drill, count: fn(&CanarySummary) -> u64) -> Cell {
+    Cell::new((count(&drill.before) + count(&drill.during) + count(&drill.after)).to_string())
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     match args.command {
         Command::List(List {}) => {
-            let kinds = client.fetch(&Request::get("/drills/kinds"), "drill_kinds").await?;
-            session.list("drill", items(&kinds).cloned().collect::<Vec<_>>().as_slice(), &KINDS, "no drills")
+            let kinds = client.many::<DrillKind>(&Request::get("/drills/kinds")).await?;
+            session.list("drill", &kinds, &KINDS, "no drills")
         }
         Command::Run(args) => begin(session, &client, &args).await,
         Command::Report(args) => report(session, &client, args.id.as_deref()).await,
@@ -180,33 +179,31 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 async fn begin(session: &mut Session, client: &Client, args: &Run) -> anyhow::Result<Exit> {
-    let mut asked = json!({ "kind": args.name, "seconds": failure_duration(client, args).await?.as_secs() });
-    for (name, value) in [("datacenter", &args.datacenter), ("channel", &args.channel)] {
-        if let Some(value) = value {
-            asked[name] = value.as_str().into();
-        }
-    }
-    if let Some(by) = args.by {
-        asked["by_ms"] = by.into();
-    }
+    let asked = NewDrill {
+        kind: args.name.clone(),
+        seconds: failure_duration(client, args).await?.as_secs(),
+        datacenter: args.datacenter.clone(),
+        channel: args.channel.clone(),
+        by_ms: args.by,
+    };
     if args.dry.is_set() {
         return print_dry_run(session, client, args, &asked).await;
     }
-    let request = Request::command(Method::POST, "/drills", json!({ "drill": asked }));
-    let mut drill = client.fetch(&request, "drill").await?;
+    let request = Request::command(Method::POST, "/drills", json!(One(asked)));
+    let mut drill = client.one::<Drill>(&request).await?;
     session.out.note(&format!(
         "{} on {}, for {} s; `pd drill stop` ends it",
-        escape(text(&drill["does"])),
-        escape(text(&drill["node"])),
-        drill["seconds"]
+        escape(&drill.does),
+        escape(&drill.node),
+        drill.seconds
     ));
     // Reports are per node: ask the one that runs the drill, not another one of the context.
-    let path = format!("/drills/{}", text(&drill["id"]));
+    let path = format!("/drills/{}", drill.id);
     let bar = session.out.progress();
     let mut shown = String::new();
     let mut entered = session.clock().monotonic();
-    while drill["ended_at"].is_null() {
-        let phase = text(&drill["phase"]).to_owned();
+    while drill.ended_at.is_none() {
+        let phase = drill.phase.clone();
         if shown != phase {
             session.out.note(&phase_text(&phase, &drill));
             (shown, entered) = (phase, session.clock().monotonic());
@@ -218,14 +215,14 @@ async fn begin(session: &mut Session, client: &Client, args: &Run) -> anyhow::Re
                 _ => "canaries",
             },
             if shown == "during" { since } else { 0 },
-            drill["seconds"].as_u64().unwrap_or(0),
+            drill.seconds,
         );
         session.clock().sleep(POLL_INTERVAL).await;
-        drill = client.fetch(&Request::get(&path), "drill").await?;
+        drill = client.one::<Drill>(&Request::get(&path)).await?;
     }
     drop(bar);
     show(session, &drill)?;
-    Ok(if drill["verdict"] == json!("passed") { Exit::Ok } else { Exit::Failed })
+    Ok(if drill.verdict.as_deref() == Some("passed") { Exit::Ok } else { Exit::Failed })
 }
 
 /// Reports what a drill would do, or why it cannot start.
@@ -233,15 +230,15 @@ async fn print_dry_run(
     session: &mut Session,
     client: &Client,
     args: &Run,
-    asked: &Value,
+    asked: &NewDrill,
 ) -> anyhow::Result<Exit> {
-    let kinds = client.fetch(&Request::get("/drills/kinds"), "drill_kinds").await?;
-    let kind = items(&kinds).find(|kind| text(&kind["id"]) == args.name);
-    if let Some(why) = kind.and_then(|kind| kind["why_not"].as_str()) {
+    let kinds = client.many::<DrillKind>(&Request::get("/drills/kinds")).await?;
+    let kind = kinds.iter().find(|kind| kind.id == args.name);
+    if let Some(why) = kind.and_then(|kind| kind.why_not.as_ref()) {
         anyhow::bail!(CliError::failed(format!("{} cannot begin: {}", args.name, escape(why))));
     }
-    let does = kind.map(|kind| escape(text(&kind["does"]))).unwrap_or_default();
-    let what = format!("run {} for {} s: {does}", args.name, asked["seconds"]);
+    let does = kind.map(|kind| escape(&kind.does)).unwrap_or_default();
+    let what = format!("run {} for {} s: {does}", args.name, asked.seconds);
     Ok(args.dry.report(session, "drill", asked, &what)?.unwrap_or(Exit::Ok))
 }
 
@@ -250,16 +247,16 @@ async fn failure_duration(client: &Client, args: &Run) -> anyhow::Result<Duratio
     if let Some(lasts) = args.lasts {
         return Ok(lasts);
     }
-    let alone = args.name == "node"
-        && client.fetch(&Request::get("/status"), "status").await?["processes"]
-            .as_array()
-            .is_none_or(|it| it.len() < 2);
+    let alone =
+        args.name == "node" && client.one::<Status>(&Request::get("/status")).await?.processes.len() < 2;
     Ok(Duration::from_secs(if alone { 30 } else { 300 }))
 }
 
-fn phase_text(phase: &str, drill: &Value) -> String {
+fn phase_text(phase: &str, drill: &Drill) -> String {
     match phase {
-        "before" => format!("announced as incident {}; canaries before", drill["incident_number"]),
+        "before" => {
+            format!("announced as incident {}; canaries before", drill.incident_number.unwrap_or_default())
+        }
         "during" => "begun; canaries during".to_owned(),
         "after" => "over; canaries after".to_owned(),
         other => other.to_owned(),
@@ -269,13 +266,12 @@ fn phase_text(phase: &str, drill: &Value) -> String {
 async fn report(session: &mut Session, client: &Client, id: Option<&str>) -> anyhow::Result<Exit> {
     match id {
         Some(id) => {
-            let drill = client.fetch(&Request::get(format!("/drills/{id}")), "drill").await?;
+            let drill = client.one::<Drill>(&Request::get(format!("/drills/{id}"))).await?;
             show(session, &drill)?;
             Ok(Exit::Ok)
         }
         None => {
-            let drills = client.fetch(&Request::get("/drills"), "drills").await?;
-            let drills: Vec<_> = items(&drills).cloned().collect();
+            let drills = client.many::<Drill>(&Request::get("/drills")).await?;
             session.list("drill", &drills, &REPORTS, "no drill has run here")
         }
     }
@@ -285,9 +281,9 @@ async fn stop(session: &mut Session, client: &Client, id: Option<String>) -> any
     let id = match id {
         Some(id) => id,
         None => {
-            let drills = client.fetch(&Request::get("/drills"), "drills").await?;
-            let running = items(&drills).find(|drill| drill["ended_at"].is_null());
-            let running = running.map(|drill| text(&drill["id"]).to_owned());
+            let drills = client.many::<Drill>(&Request::get("/drills")).await?;
+            let running = drills.iter().find(|drill| drill.ended_at.is_none());
+            let running = running.map(|drill| drill.id.clone());
             running.ok_or_else(|| {
                 CliError::not_found("no drill is running here", "`pd drill report` shows those that ran")
             })?
@@ -298,56 +294,48 @@ async fn stop(session: &mut Session, client: &Client, id: Option<String>) -> any
     Ok(Exit::Ok)
 }
 
-fn show(session: &mut Session, drill: &Value) -> anyhow::Result<()> {
+fn show(session: &mut Session, drill: &Typed<Drill>) -> anyhow::Result<()> {
     let now = session.now();
     session.out.object("drill", drill, |moment| describe(drill, moment), now)?;
     Ok(())
 }
 
-fn describe(drill: &Value, moment: &TimeFormat) -> String {
-    let value = |name: &str| escape(text(&drill[name]));
+fn describe(drill: &Drill, moment: &TimeFormat) -> String {
     let (name, tone) = verdict(drill);
-    let mut out = format!("drill {} on {}: {}\n", value("kind"), value("node"), tone.paint(&escape(name)));
-    if let Some(reason) = drill["reason"].as_str() {
+    let mut out =
+        format!("drill {} on {}: {}\n", escape(&drill.kind), escape(&drill.node), tone.paint(&escape(name)));
+    if let Some(reason) = &drill.reason {
         out += &format!("  {}\n", tone.paint(&escape(reason)));
     }
     out += &format!(
         "  {}, for {} s; begun {}",
-        value("does"),
-        drill["seconds"],
-        moment.show(text(&drill["begun_at"]))
+        escape(&drill.does),
+        drill.seconds,
+        moment.show(&drill.begun_at)
     );
-    if let Some(number) = drill["incident_number"].as_u64() {
+    if let Some(number) = drill.incident_number {
         out += &format!("; incident {number}");
     }
     out += &format!(
         "\n{:<8}{:>6}{:>10}{:>9}{:>6}{:>6}{:>10}   {:<26}{}\n",
         "", "sent", "accepted", "refused", "lost", "late", "repeated", "accepted after s", "reached after s"
     );
-    for phase in PHASES {
-        let it = &drill[phase];
-        let count = |name: &str| it[name].as_u64().unwrap_or(0);
+    for (phase, canaries) in [("before", &drill.before), ("during", &drill.during), ("after", &drill.after)] {
+        let CanarySummary { sent, accepted, refused, lost, late, repeated, .. } = canaries;
         out += &format!(
-            "{phase:<8}{:>6}{:>10}{:>9}{:>6}{:>6}{:>10}   {:<26}{}\n",
-            count("sent"),
-            count("accepted"),
-            count("refused"),
-            count("lost"),
-            count("late"),
-            count("repeated"),
-            percentiles(&it["accept_seconds"]),
-            percentiles(&it["page_seconds"]),
+            "{phase:<8}{sent:>6}{accepted:>10}{refused:>9}{lost:>6}{late:>6}{repeated:>10}   {:<26}{}\n",
+            percentiles(canaries.accept_seconds),
+            percentiles(canaries.page_seconds),
         );
     }
     out
 }
 
 /// Median, 99th percentile and maximum.
-fn percentiles(times: &Value) -> String {
-    let time = |name: &str| times[name].as_f64().map(|seconds| format!("{seconds:.2}"));
-    match (time("median"), time("p99"), time("max")) {
-        (Some(median), Some(p99), Some(max)) => format!("{median}, p99 {p99}, max {max}"),
-        _ => "-".to_owned(),
+fn percentiles(seconds: Option<Percentiles>) -> String {
+    match seconds {
+        Some(Percentiles { median, p99, max }) => format!("{median:.2}, p99 {p99:.2}, max {max:.2}"),
+        None => "-".to_owned(),
     }
 }
 
@@ -369,9 +357,9 @@ mod tests {
     #[test]
     fn spreads_are_short_and_nothing_is_a_dash() {
         assert_eq!(
-            percentiles(&json!({"median": 0.0123, "p99": 1.5, "max": 60.0})),
+            percentiles(Some(Percentiles { median: 0.0123, p99: 1.5, max: 60.0 })),
             "0.01, p99 1.50, max 60.00"
         );
-        assert_eq!(percentiles(&Value::Null), "-");
+        assert_eq!(percentiles(None), "-");
     }
 }

@@ -4,8 +4,7 @@ use pd_server::offline;
 
 use super::serve::InstallationArgs;
 use crate::error::Exit;
-use crate::incidents::view::field;
-use crate::output::{Column, column, shrinking};
+use crate::output::{Cell, Column, column, shrinking};
 use crate::session::Session;
 
 const EXAMPLES: &str = "\
@@ -30,18 +29,17 @@ pub(crate) struct Args {
     place: InstallationArgs,
 }
 
-const COLUMNS: [Column; 3] = [
-    column("LOG", |it, _| field(it, "log")),
-    shrinking("PROBLEM", |it, _| field(it, "problem")),
-    shrinking("REMEDY", |it, _| field(it, "remedy")),
+const COLUMNS: [Column<offline::Finding>; 3] = [
+    column("LOG", |finding, _| Cell::new(&finding.log)),
+    shrinking("PROBLEM", |finding, _| Cell::new(&finding.problem)),
+    shrinking("REMEDY", |finding, _| Cell::new(&finding.remedy)),
 ];
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let installation = args.place.installation(session)?;
     let findings = offline::recover(&installation, args.apply)?;
-    let items = findings.iter().map(serde_json::to_value).collect::<Result<Vec<_>, _>>()?;
-    session.out.list("finding", &items, &COLUMNS, session.now())?;
-    if items.is_empty() {
+    session.out.list("finding", &findings, &COLUMNS, session.now())?;
+    if findings.is_empty() {
         session.out.note("nothing has stopped");
         return Ok(Exit::Ok);
     }

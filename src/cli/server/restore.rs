@@ -54,11 +54,10 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let summary =
         bar.poll("restoring", look, || offline::restore(&installation, &args.from, args.replace))?;
     drop(bar);
-    let object = serde_json::to_value(&summary)?;
     let now = session.now();
     session.out.object(
         "restore",
-        &object,
+        &summary,
         |_| crate::incidents::view::backup_summary("restored", &summary),
         now,
     )?;

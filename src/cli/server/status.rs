@@ -3,10 +3,9 @@
 mod cluster;
 
 use pd_client::Request;
-use serde_json::Value;
+use pd_wire::status::{IncidentCounts, Job, Load, Provider, Stage, Status};
 
 use crate::error::Exit;
-use crate::incidents::view::{field, items, text};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -27,32 +26,32 @@ pub(crate) struct Args {
     jobs: bool,
 }
 
-const JOB_COLUMNS: [Column; 8] = [
-    column("JOB", |it, _| field(it, "name")),
-    column("EVERY", |it, _| Cell::new(format_seconds(&it["every_seconds"]))),
-    column("ROUNDS", |it, _| Cell::new(it["rounds"].to_string())),
-    column("STEPS", |it, _| Cell::new(format!("{} of {}", it["round_steps"], it["steps"]))),
-    column("LAST STEP", |it, at| match it["last_step_at"].as_str() {
-        Some(iso) => Cell::new(format!("{}, {}", at.show(iso), format_seconds(&it["last_step_seconds"]))),
+const JOB_COLUMNS: [Column<Job>; 8] = [
+    column("JOB", |job, _| Cell::new(&job.name)),
+    column("EVERY", |job, _| Cell::new(format_seconds(job.every_seconds))),
+    column("ROUNDS", |job, _| Cell::new(job.rounds.to_string())),
+    column("STEPS", |job, _| Cell::new(format!("{} of {}", job.round_steps, job.steps))),
+    column("LAST STEP", |job, at| match &job.last_step_at {
+        Some(iso) => Cell::new(format!("{}, {}", at.show(iso), format_seconds(job.last_step_seconds))),
         None => Cell::new("none yet").tone(Tone::Faint),
     }),
-    wide("RESTED", |it, _| Cell::new(format_seconds(&it["rest_seconds"]))),
-    column("NEXT ROUND", |it, at| {
-        Cell::new(it["next_round_at"].as_str().map_or("at work".to_owned(), |iso| at.show(iso)))
+    wide("RESTED", |job, _| Cell::new(format_seconds(job.rest_seconds))),
+    column("NEXT ROUND", |job, at| {
+        Cell::new(job.next_round_at.as_ref().map_or("at work".to_owned(), |iso| at.show(iso)))
     }),
-    shrinking("WAITS FOR", |it, _| waits_for(it)),
+    shrinking("WAITS FOR", |job, _| waits_for(job)),
 ];
 
-fn waits_for(job: &Value) -> Cell {
-    match (job["failure"].as_str(), job["waits_for"].as_str()) {
+fn waits_for(job: &Job) -> Cell {
+    match (&job.failure, &job.waits_for) {
         (Some(failure), _) => Cell::new(format!("its last round failed: {failure}")).tone(Tone::Bad),
         (None, Some(what)) => Cell::new(what).tone(Tone::Warning),
         (None, None) => Cell::default(),
     }
 }
 
-fn format_seconds(seconds: &Value) -> String {
-    match seconds.as_f64().unwrap_or(0.0) {
+fn format_seconds(seconds: f64) -> String {
+    match seconds {
         short if short < 1.0 => format!("{:.0} ms", short * 1000.0),
         middle if middle < 120.0 => format!("{middle:.0} s"),
         long if long < 7200.0 => format!("{:.0} min", long / 60.0),
@@ -63,141 +62,121 @@ fn format_seconds(seconds: &Value) -> String {
 /// Exits with 1 if the server is not ready, for scripts.
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let status = client.fetch(&Request::get("/status"), "status").await?;
+    let status = client.one::<Status>(&Request::get("/status")).await?;
     let now = session.now();
     if args.jobs {
-        let now = session.now();
-        let jobs: Vec<_> = items(&status["jobs"]).cloned().collect();
-        session.out.list("job", &jobs, &JOB_COLUMNS, now)?;
+        session.out.list("job", &status.process.jobs, &JOB_COLUMNS, now)?;
         return Ok(Exit::Ok);
     }
     let place = client.target().display_urls();
     session.out.object("status", &status, |moment| describe(&status, &place, moment), now)?;
-    Ok(if status["ready"] == Value::Bool(true) { Exit::Ok } else { Exit::Failed })
+    Ok(if status.process.health.ready { Exit::Ok } else { Exit::Failed })
 }
 
-fn describe(status: &Value, place: &str, moment: &TimeFormat) -> String {
-    let ready = if status["ready"] == Value::Bool(true) {
-        Tone::Good.paint("ready")
-    } else {
-        Tone::Bad.paint("not ready")
-    };
+fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
+    let process = &status.process;
+    let ready = if process.health.ready { Tone::Good.paint("ready") } else { Tone::Bad.paint("not ready") };
     let mut out = format!(
         "{} at {place}: {ready}; pd {}, up since {}\n",
-        escape(text(&status["node"])),
-        escape(text(&status["version"])),
-        moment.show(text(&status["started_at"])),
+        escape(&process.node),
+        escape(&process.version),
+        moment.show(&process.started_at),
     );
-    for reason in items(&status["why_not"]) {
-        out += &format!("  {}\n", Tone::Bad.paint(&escape(text(reason))));
+    for reason in &process.health.why_not {
+        out += &format!("  {}\n", Tone::Bad.paint(&escape(reason)));
     }
     out += &format_line(status);
-    let counts = &status["incidents"];
-    let count = |name: &str| counts[name].as_u64().unwrap_or(0);
+    let IncidentCounts { triggered, acknowledged, resolved, opened, .. } = status.incidents;
     out += &format!(
-        "incidents: {} triggered, {} acknowledged, {} resolved recently, {} in total\n",
-        count("triggered"),
-        count("acknowledged"),
-        count("resolved"),
-        count("opened"),
+        "incidents: {triggered} triggered, {acknowledged} acknowledged, {resolved} resolved recently, {opened} in total\n"
     );
-    for stage in items(&status["stages"]) {
+    for stage in &process.stages {
         out += &format!("{}\n", stage_line(stage));
     }
-    out += &load_line(&status["load"]);
-    for store in items(&status["stores"]) {
-        let state = match store["error"].as_str() {
-            Some(error) => Tone::Bad.paint(&escape(error)),
-            None => "ok".to_owned(),
-        };
+    out += &load_line(&process.load);
+    for store in &process.stores {
+        let state = store.error.as_ref().map_or("ok".to_owned(), |error| Tone::Bad.paint(&escape(error)));
         let nodes = cluster::nodes_line(store);
-        out += &format!(
-            "store {} at {}: {state}{nodes}\n",
-            escape(text(&store["name"])),
-            escape(text(&store["url"]))
-        );
+        out += &format!("store {} at {}: {state}{nodes}\n", escape(&store.name), escape(&store.url));
     }
-    for provider in items(&status["providers"]) {
+    for provider in &process.providers {
         out += &format!("{}\n", provider_line(provider));
     }
-    for process in items(&status["processes"]) {
-        out += &cluster::process_lines(process, status, moment);
+    for report in &status.processes {
+        out += &cluster::process_lines(report, status, moment);
     }
-    let quarantined = status["quarantine"]["total"].as_u64().unwrap_or(0);
-    if quarantined > 0 {
+    if let total @ 1.. = status.quarantine.total {
+        out += &format!("{}\n", Tone::Warning.paint(&format!("quarantined so far: {total}; the latest:")));
+    }
+    for input in &status.quarantine.last {
         out +=
-            &format!("{}\n", Tone::Warning.paint(&format!("quarantined so far: {quarantined}; the latest:")));
+            &format!("  {} {}: {}\n", moment.show(&input.at), escape(&input.address), escape(&input.reason));
     }
-    for input in items(&status["quarantine"]["last"]) {
-        let when = moment.show(text(&input["at"]));
-        out += &format!("  {when} {}: {}\n", escape(text(&input["address"])), escape(text(&input["reason"])));
-    }
-    for hint in items(&status["hints"]) {
-        out += &format!("{}\n", Tone::Warning.paint(&escape(text(hint))));
+    for hint in &process.hints {
+        out += &format!("{}\n", Tone::Warning.paint(&escape(hint)));
     }
     out
 }
 
 /// `provider twilio (sms): ok`
-fn provider_line(provider: &Value) -> String {
-    let state = match (provider["problem"].as_str(), provider["todo"].as_str()) {
+fn provider_line(provider: &Provider) -> String {
+    let state = match (&provider.problem, &provider.todo) {
         (Some(problem), Some(todo)) => Tone::Bad.paint(&escape(&format!("{problem}; {todo}"))),
         (Some(problem), None) => Tone::Warning.paint(&escape(problem)),
         (None, _) => "ok".to_owned(),
     };
-    format!("provider {} ({}): {state}", escape(text(&provider["name"])), escape(text(&provider["channel"])))
+    format!("provider {} ({}): {state}", escape(&provider.name), escape(&provider.channel))
 }
 
 /// The format of stored data, and how to upgrade it. Older releases do not report it.
-fn format_line(status: &Value) -> String {
-    match (status["format"].as_u64(), status["newest_format"].as_u64()) {
-        (Some(used), Some(newest)) if used < newest => {
+fn format_line(status: &Status) -> String {
+    match (status.format, status.process.newest_format) {
+        (0, _) => String::new(),
+        (used, newest) if used < newest => {
             let hint = format!(
                 "stored data use format {used}; `pd store upgrade` switches to {newest} when every node is updated"
             );
             format!("{}\n", Tone::Warning.paint(&hint))
         }
-        (Some(used), _) => format!("stored data use format {used}\n"),
-        (None, _) => String::new(),
+        (used, _) => format!("stored data use format {used}\n"),
     }
 }
 
 /// Empty without load.
-fn load_line(load: &Value) -> String {
-    let count = |name: &str| load[name].as_u64().unwrap_or(0);
+fn load_line(load: &Load) -> String {
     let mut said = Vec::new();
-    if count("waiting") > 0 {
-        said.push(format!("{} of {} events wait to be stored", count("waiting"), count("waiting_max")));
+    if load.waiting > 0 {
+        said.push(format!("{} of {} events wait to be stored", load.waiting, load.waiting_max));
     }
     // A few are always being processed.
-    if count("undone") * 4 > count("undone_max") {
-        let (undone, most) = (count("undone"), count("undone_max"));
+    if load.undone * 4 > load.undone_max {
+        let (undone, most) = (load.undone, load.undone_max);
         said.push(format!("{undone} of {most} accepted events are not processed yet"));
     }
-    if count("refused") > 0 {
-        said.push(format!("{} events refused so far", count("refused")));
+    if load.refused > 0 {
+        said.push(format!("{} events refused so far", load.refused));
     }
-    if count("dropped") > 0 {
-        said.push(format!("{} events abandoned by their senders", count("dropped")));
+    if load.dropped > 0 {
+        said.push(format!("{} events abandoned by their senders", load.dropped));
     }
-    if let Some(pressure @ ("busy" | "overloaded")) = load["pressure"].as_str() {
+    if let pressure @ ("busy" | "overloaded") = load.pressure.as_str() {
         said.insert(0, pressure.to_owned());
     }
     if said.is_empty() { String::new() } else { format!("load: {}\n", Tone::Warning.paint(&said.join(", "))) }
 }
 
-fn stage_line(stage: &Value) -> String {
-    let name = escape(text(&stage["name"]));
-    if let Some(reason) = stage["stopped"].as_str() {
+fn stage_line(stage: &Stage) -> String {
+    let name = escape(&stage.name);
+    if let Some(reason) = &stage.stopped {
         return format!("stage {name}: {}", Tone::Bad.paint(&format!("stopped: {}", escape(reason))));
     }
-    let role = if stage["working"] == Value::Bool(true) { "working" } else { "following" };
-    let oldest = stage["oldest_undone_seconds"].as_f64().unwrap_or(0.0);
-    let waiting = stage["backlog"].as_u64().unwrap_or(0);
+    let role = if stage.working { "working" } else { "following" };
+    let oldest = stage.oldest_undone_seconds;
+    let waiting = stage.backlog;
     let backlog = if oldest > 0.0 {
         format!("oldest work {oldest:.1}s old, {waiting} waiting")
     } else {
         "all done".to_owned()
     };
-    format!("stage {name}: {role} at {}, {backlog}", stage["position"])
+    format!("stage {name}: {role} at {}, {backlog}", stage.position)
 }

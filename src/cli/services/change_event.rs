@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{field, names, time_cell};
 use crate::lookup;
+use crate::loose::{field, names, time_cell};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -110,7 +110,7 @@ async fn add(session: &mut Session, args: Add) -> anyhow::Result<Exit> {
         with_token: false,
         ..Request::command(Method::POST, "/v2/change/enqueue", event)
     };
-    let (answer, now) = (client.send(&request).await?.json()?, session.now());
+    let (answer, now) = (client.send(&request).await?.json::<Value>()?, session.now());
     session.out.object(KIND, &answer, |_| format!("recorded: {}", escape(&args.summary)), now)?;
     Ok(Exit::Ok)
 }

@@ -10,9 +10,8 @@ use serde_json::{Value, json};
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::{field, summary, text};
 use crate::input::file_or_stdin;
-use crate::lookup;
+use crate::loose::{field, summary, text};
 use crate::object::{NamePart, Object, Removal, takes};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
@@ -102,7 +101,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let (client, key) = (session.client().await?, args.key_file.as_deref().map(file_or_stdin).transpose()?);
-    let service = lookup::find(&client, Kind::Service, &args.service).await?;
+    let service = crate::loose::find(&client, Kind::Service, &args.service).await?;
     let name = args.name.unwrap_or_else(|| format!("{}-{}", text(&service["name"]), args.to.to_lowercase()));
     let mut new = json!({"name": name, "service": service["name"], "to": args.to, "url": args.address});
     if let Some(exit) =

@@ -9,8 +9,8 @@ use serde_json::{Map, Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::{field, summary, text, time_cell};
 use crate::lookup;
+use crate::loose::{field, summary, text, time_cell};
 use crate::object::{Object, Removal, takes};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
@@ -135,7 +135,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let mut heartbeat = Map::new();
     let what = format!("create the heartbeat {}", escape(&args.name));
     heartbeat.insert("name".to_owned(), args.name.into());
-    heartbeat.insert("service".to_owned(), lookup::reference(Kind::Service, service));
+    heartbeat.insert("service".to_owned(), crate::loose::reference(Kind::Service, service));
     if let Some(cron) = args.cron {
         heartbeat.insert("cron".to_owned(), cron.into());
         heartbeat.insert("time_zone".to_owned(), args.zone.clock(session.now())?.zone_name()?.into());

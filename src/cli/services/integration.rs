@@ -17,9 +17,9 @@ use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{field, items, summary, text};
 use crate::input::file_or_stdin;
 use crate::lookup;
+use crate::loose::{field, items, summary, text};
 use crate::output::{Cell, Column, column, escape, escape_lines, shrinking, wide};
 use crate::session::Session;
 

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{field, names, text, time_cell};
 use crate::lookup;
+use crate::loose::{field, names, text, time_cell};
 use crate::object::{Object, Removal, takes};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking};
 use crate::session::Session;
@@ -196,7 +196,7 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
     let clock = args.clock.clock(now)?;
     let of = if args.service.is_empty() { "all services".to_owned() } else { args.service.join(", ") };
     let services = lookup::ids(&client, Kind::Service, &args.service).await?.into_iter();
-    let services: Vec<Value> = services.map(|id| lookup::reference(Kind::Service, id)).collect();
+    let services: Vec<Value> = services.map(|id| crate::loose::reference(Kind::Service, id)).collect();
     let mut window =
         json!({ "type": "maintenance_window", "description": args.description, "services": services });
     if let Some(condition) = args.condition {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::sample_event::{self, TestEventArgs};
 use crate::error::{CliError, Exit};
-use crate::incidents::view::text;
+use crate::loose::text;
 use crate::output::escape;
 use crate::session::Session;
 use crate::{lookup, time_args};

@@ -10,9 +10,9 @@ use serde_json::{Map, Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{field, text, time_cell};
 use crate::input::file_or_stdin;
 use crate::lookup;
+use crate::loose::{field, text, time_cell};
 use crate::on_call::report::{self, Period, figure};
 use crate::output::{Cell, Column, column, shrinking, wide};
 use crate::session::Session;
@@ -363,14 +363,14 @@ async fn build_rule(client: &Client, name: &str, add: RuleArgs) -> anyhow::Resul
     }
     if let Some(service) = &add.route {
         let id = lookup::id(client, Kind::Service, service).await?;
-        actions.insert("route_to".to_owned(), lookup::reference(Kind::Service, id));
+        actions.insert("route_to".to_owned(), crate::loose::reference(Kind::Service, id));
     }
     if let Some(severity) = add.severity {
         actions.insert("severity".to_owned(), severity.into());
     }
     if let Some(priority) = &add.priority {
         let id = lookup::id(client, Kind::Priority, priority).await?;
-        actions.insert("priority".to_owned(), lookup::reference(Kind::Priority, id));
+        actions.insert("priority".to_owned(), crate::loose::reference(Kind::Priority, id));
     }
     if !add.set.is_empty() {
         let fields: Map<String, Value> = add.set.into_iter().map(|(field, it)| (field, it.into())).collect();

@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::{count_of, field, items, labelled, names, text, time_cell};
-use crate::lookup;
-use crate::object::{Deletion, Name, NamePart, Object, head, takes, title};
+use crate::incidents::view::count_of;
+use crate::loose::{field, head, items, labelled, names, text, time_cell};
+use crate::object::{Deletion, Name, NamePart, Object, takes, title};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, span, wide};
 use crate::session::Session;
 use crate::time_args::length;
@@ -182,11 +182,11 @@ fn describe(service: &Value, moment: &TimeFormat) -> String {
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let policy = lookup::find(&client, Kind::Policy, &args.policy).await?;
+    let policy = crate::loose::find(&client, Kind::Policy, &args.policy).await?;
     let mut service = json!({
         "type": "service",
         "name": args.name,
-        "escalation_policy": lookup::reference(Kind::Policy, policy["id"].clone()),
+        "escalation_policy": crate::loose::reference(Kind::Policy, policy["id"].clone()),
     });
     if let Some(description) = args.description {
         service["description"] = description.into();
@@ -239,7 +239,7 @@ async fn set_status(session: &mut Session, args: Named, status: &'static str) ->
     session.out.check_columns(&COLUMNS)?;
     let client = session.client().await?;
     // Change nothing unless all are found.
-    let found = lookup::find_all(&client, Kind::Service, &args.services).await?;
+    let found = crate::loose::find_all(&client, Kind::Service, &args.services).await?;
     let verb = if status == "active" { "enable" } else { "disable" };
     let mut changed = Vec::new();
     for service in found {
@@ -266,7 +266,7 @@ const LISTED_MAX: usize = 10;
 
 async fn delete(session: &mut Session, mut args: Deletion) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let service = lookup::find(&client, Kind::Service, &args.name).await?;
+    let service = crate::loose::find(&client, Kind::Service, &args.name).await?;
     let id = text(&service["id"]);
     let open = Request::get("/incidents")
         .with("service_ids[]", id)

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::sample_event::{self, TestEventArgs};
 use crate::error::Exit;
-use crate::incidents::view::{items, text};
+use crate::loose::{items, text};
 use crate::output::{Tone, escape};
 use crate::session::Session;
 use crate::time_args::{WallClock, ZoneArgs};

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::{field, items, text};
 use crate::lookup;
+use crate::loose::{field, items, text};
 use crate::object::{Name, NamePart, Object, Removal, takes, title};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
@@ -175,7 +175,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let of = args.service.map(|name| (Kind::Service, name)).or(args.team.map(|name| (Kind::Team, name)));
     let filter = match &of {
-        Some((kind, name)) => lookup::reference(*kind, lookup::id(&client, *kind, name).await?),
+        Some((kind, name)) => crate::loose::reference(*kind, lookup::id(&client, *kind, name).await?),
         None => json!({"type": "account_reference"}),
     };
     let header = |(name, value): &(String, String)| json!({"name": name, "value": value});
@@ -234,7 +234,7 @@ async fn change(
 
 async fn ping(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let it = lookup::find(&client, Kind::Webhook, &args.name).await?;
+    let it = crate::loose::find(&client, Kind::Webhook, &args.name).await?;
     let path = format!("/{}/{}/ping", Kind::Webhook.names().plural, text(&it["id"]));
     client.send(&Request::command(Method::POST, path, json!({})).with_key(session.fresh_key())).await?;
     WEBHOOKS.print(session, &it, |_| {

@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_client::contexts::{Contexts, Prompting};
-use pd_client::names::display_name;
-use pd_client::{Request, Timeouts, pages};
+use pd_client::{Request, Timeouts};
+use pd_wire::rest::incident::Incident;
+use pd_wire::rest::reference::AnyObject;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use crate::incidents::view::text;
 use crate::session::Session;
 
 /// Maximum number of names that are fetched and offered.
@@ -63,34 +62,26 @@ pub(super) struct Name {
 }
 
 impl Name {
-    fn from_object(kind: NameKind, it: &Value) -> Self {
-        let (words, help) = match (kind, it["email"].as_str()) {
-            (NameKind::OpenIncident | NameKind::Incident, _) => (
-                vec![
-                    it["incident_number"].to_string(),
-                    text(&it["id"]).to_owned(),
-                    text(&it["incident_key"]).to_owned(),
-                ],
-                format!(
-                    "{} ({}, {})",
-                    text(&it["title"]),
-                    text(&it["status"]),
-                    text(&it["service"]["summary"])
-                ),
-            ),
-            (NameKind::Object(_) | NameKind::Context, Some(email)) => {
-                (vec![email.to_owned(), text(&it["name"]).to_owned()], text(&it["name"]).to_owned())
-            }
-            (NameKind::Object(_) | NameKind::Context, None) => (
-                vec![display_name(it).unwrap_or_default().to_owned(), text(&it["id"]).to_owned()],
-                text(&it["description"]).to_owned(),
-            ),
-        };
+    fn of_incident(incident: &Incident) -> Self {
+        let key = incident.incident_key.as_deref().unwrap_or_default();
+        let help = format!("{} ({}, {})", incident.title, incident.status, incident.service.name());
+        Self::new(&[&incident.incident_number.to_string(), &incident.head.id, key], &help)
+    }
+
+    fn of_object(object: &AnyObject) -> Self {
+        let name = object.display_name().unwrap_or_default();
+        match &object.email {
+            Some(email) => Self::new(&[email, name], name),
+            None => Self::new(&[name, &object.head.id], object.description.as_deref().unwrap_or_default()),
+        }
+    }
+
+    fn new(words: &[&str], help: &str) -> Self {
         // The shell shows it on one line, and does not escape control characters.
         let help: String =
             help.chars().map(|c| if c.is_control() { ' ' } else { c }).take(HELP_MAX).collect();
-        let sound = |word: &String| !word.is_empty() && !word.chars().any(char::is_control);
-        Self { words: words.into_iter().filter(sound).collect(), help: help.trim().to_owned() }
+        let sound = words.iter().filter(|word| !word.is_empty() && !word.chars().any(char::is_control));
+        Self { words: sound.map(|&word| word.to_owned()).collect(), help: help.trim().to_owned() }
     }
 
     pub(super) fn matching_word(&self, begun: &str) -> Option<&str> {
@@ -109,25 +100,32 @@ pub(super) enum Lookup {
 pub(super) fn fetch_names(session: &Session, kind: NameKind, patience: Duration) -> Lookup {
     let incidents =
         Request::get("/incidents").with("sort_by", "incident_number:desc").with("date_range", "all");
-    let (request, collection) = match kind {
+    let request = match kind {
         NameKind::Context => return contexts(session).map_or(Lookup::Failed, Lookup::Names),
-        NameKind::Incident => (incidents, "incidents"),
+        NameKind::Incident => incidents,
         NameKind::OpenIncident => {
-            (incidents.with("statuses[]", "triggered").with("statuses[]", "acknowledged"), "incidents")
+            incidents.with("statuses[]", "triggered").with("statuses[]", "acknowledged")
         }
-        NameKind::Object(kind) => (Request::get(format!("/{}", kind.names().plural)), kind.names().plural),
+        NameKind::Object(kind) => Request::get(format!("/{}", kind.names().plural)),
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let client = session.target_for(Prompting::Forbidden(patience)).and_then(|target| {
         session.client_with(target, Timeouts { attempt: patience, total: Duration::ZERO })
     });
     let (Ok(runtime), Ok(client)) = (runtime, client) else { return Lookup::Unavailable };
-    let found = match runtime.block_on(pages::list(&client, &request, collection, NAMES_MAX)) {
-        Ok(found) => found.items,
+    let fetched = if let NameKind::Object(kind) = kind {
+        let listed = runtime.block_on(client.list_at::<AnyObject>(&request, kind.names().plural, NAMES_MAX));
+        listed.map(|listed| listed.items.iter().map(|object| Name::of_object(object)).collect())
+    } else {
+        let listed = runtime.block_on(client.list::<Incident>(&request, NAMES_MAX));
+        listed.map(|listed| listed.items.iter().map(|incident| Name::of_incident(incident)).collect())
+    };
+    let found: Vec<Name> = match fetched {
+        Ok(found) => found,
         Err(error) if error.is_unavailable() => return Lookup::Unavailable,
         Err(_) => return Lookup::Failed,
     };
-    let names = found.iter().map(|it| Name::from_object(kind, it)).filter(|name| !name.words.is_empty());
+    let names = found.into_iter().filter(|name| !name.words.is_empty());
     let me = Name { words: vec!["me".to_owned()], help: "the token's user".to_owned() };
     Lookup::Names(names.chain(Some(me).filter(|_| kind == NameKind::Object(Kind::User))).collect())
 }
@@ -143,6 +141,8 @@ fn contexts(session: &Session) -> Option<Vec<Name>> {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use pd_wire::tolerant;
     use serde_json::json;
 
     use super::*;
@@ -169,7 +169,7 @@ mod tests {
     fn an_incident_goes_by_its_number_until_something_else_is_typed() {
         let incident = json!({"incident_number": 12, "id": "Q1A2B3C4D5E6F7", "incident_key": "disk-db-1",
             "title": "disk\u{1b}[2J full", "status": "triggered", "service": {"summary": "database"}});
-        let name = Name::from_object(NameKind::OpenIncident, &incident);
+        let name = Name::of_incident(&tolerant::read(&incident).unwrap());
         for (begun, expected) in [
             ("", Some("12")),
             ("1", Some("12")),

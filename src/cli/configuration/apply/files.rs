@@ -10,7 +10,7 @@ use pd_wire::configuration::{self, Configuration};
 use serde_json::{Value, json};
 
 use crate::error::CliError;
-use crate::incidents::view::{items, text};
+use crate::loose::{items, text};
 
 /// Limits of the number of files, and of their total size in bytes.
 const FILES_MAX: usize = 1_000;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use pd_base::time::Timestamp;
 use serde_json::{Map, Value};
 
-use crate::incidents::view::{items, text};
+use crate::loose::{items, text};
 use crate::output::escape;
 use crate::time_args;
 

@@ -9,8 +9,7 @@ use pd_client::{Client, Request, pages};
 use pd_import::ImportedOverride;
 use serde_json::{Value, json};
 
-use crate::incidents::view::{items, text};
-use crate::lookup;
+use crate::loose::{items, text};
 use crate::output::Bar;
 
 /// Creates missing overrides. Returns how many it created, and how many existed.
@@ -42,7 +41,7 @@ pub(super) async fn import_overrides(
             there += 1;
             continue;
         }
-        let reference = lookup::reference(Kind::User, user.as_str());
+        let reference = crate::loose::reference(Kind::User, user.as_str());
         let one = json!({"start": cover.start, "end": cover.end, "user": reference});
         let body = json!({ "overrides": [one] });
         let answer: Value = client

@@ -10,7 +10,8 @@ use pd_import::{ImportedOverride, Shift, TranslatedAccount};
 use serde_json::Value;
 
 use super::overrides::ids_by_field;
-use crate::incidents::view::{count_of, items, text};
+use crate::incidents::view::count_of;
+use crate::loose::{items, text};
 use crate::output::{Tone, escape};
 use crate::session::Session;
 

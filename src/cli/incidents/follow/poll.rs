@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_client::{Client, Error, Request, incidents, pages};
-use serde_json::Value;
+use pd_client::{Client, Error, Request, Typed};
+use pd_wire::rest::incident::{Incident, IncidentStatus};
+use pd_wire::rest::log_entry::LogEntry;
 
-use super::super::view::text;
 use super::{ConnectionChange, POLL_INTERVAL, SeenIds, Update, UpdateFilter};
 
 /// Maximum number of open incidents, and of new timeline entries, per round.
@@ -20,7 +20,7 @@ const CLOSED_MAX: usize = 50;
 pub(super) struct Poller {
     filter: UpdateFilter,
     /// Open incidents by id; or the one that is followed.
-    known: BTreeMap<String, Value>,
+    known: BTreeMap<String, Typed<Incident>>,
     seen: SeenIds,
     /// Time of the newest entry seen.
     since: Option<String>,
@@ -90,7 +90,7 @@ impl Poller {
 
     async fn incidents(&mut self, client: &Client) -> Result<(), Error> {
         if let Some(id) = self.filter.incident_id.clone() {
-            let incident = incidents::get(client, &id).await?;
+            let incident = client.incident(&id).await?;
             self.observe(id, incident);
             return Ok(());
         }
@@ -99,18 +99,18 @@ impl Poller {
             .with("statuses[]", "acknowledged")
             .with("date_range", "all")
             .with("sort_by", "incident_number:desc");
-        let listed = pages::list(client, &request, "incidents", INCIDENTS_MAX).await?.items;
+        let listed = client.list::<Incident>(&request, INCIDENTS_MAX).await?.items;
         let mut gone: BTreeMap<String, ()> = self.known.keys().map(|id| (id.clone(), ())).collect();
         for incident in listed {
-            let id = text(&incident["id"]).to_owned();
+            let id = incident.head.id.clone();
             gone.remove(&id);
             self.observe(id, incident);
         }
         for id in gone.into_keys().take(CLOSED_MAX) {
-            match incidents::get(client, &id).await {
-                Ok(incident) if incident["status"] == "resolved" => {
+            match client.incident(&id).await {
+                Ok(incident) if incident.status == IncidentStatus::Resolved => {
                     self.known.remove(&id);
-                    self.ready.push_back(Update::Incident(incident));
+                    self.ready.push_back(Update::Incident(Box::new(incident)));
                 }
                 Ok(incident) => self.observe(id, incident),
                 Err(Error::NotFound { .. }) => _ = self.known.remove(&id),
@@ -120,10 +120,10 @@ impl Poller {
         Ok(())
     }
 
-    fn observe(&mut self, id: String, incident: Value) {
+    fn observe(&mut self, id: String, incident: Typed<Incident>) {
         if self.known.get(&id) != Some(&incident) {
             self.known.insert(id, incident.clone());
-            self.ready.push_back(Update::Incident(incident));
+            self.ready.push_back(Update::Incident(Box::new(incident)));
         }
     }
 
@@ -138,13 +138,13 @@ impl Poller {
             request = request.with("since", since);
         }
         let most = if self.is_started { ENTRIES_MAX } else { 100 };
-        let listed = pages::list(client, &request, "log_entries", most).await?.items;
+        let listed = client.list::<LogEntry>(&request, most).await?.items;
         for entry in listed.into_iter().rev() {
-            if self.since.as_deref().is_none_or(|since| since < text(&entry["created_at"])) {
-                self.since = Some(text(&entry["created_at"]).to_owned());
+            if self.since.as_deref().is_none_or(|since| since < entry.created_at.as_str()) {
+                self.since = Some(entry.created_at.clone());
             }
-            if self.seen.add(text(&entry["id"])) && self.is_started {
-                self.ready.push_back(Update::Entry(entry));
+            if self.seen.add(&entry.head.id) && self.is_started {
+                self.ready.push_back(Update::Entry(Box::new(entry)));
             }
         }
         if self.since.is_none() {

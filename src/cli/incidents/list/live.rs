@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
-use pd_client::{Client, Request, pages};
-use serde_json::Value;
+use pd_client::{Client, Request, Typed};
+use pd_wire::rest::incident::Incident;
 
 use super::Args;
 use crate::error::Exit;
 use crate::incidents::follow::{self, ConnectionChange, Update, Updates};
-use crate::incidents::view::{self, text};
+use crate::incidents::view;
 use crate::session::Session;
 use crate::time_args;
 
@@ -52,27 +52,26 @@ impl ListFilter {
         }
     }
 
-    fn matches(&self, incident: &Value) -> bool {
-        let since = || Timestamp::parse(text(&incident["created_at"]));
-        self.statuses.iter().any(|status| status == text(&incident["status"]))
-            && self.held == incident["hold"].is_object()
-            && self.urgency.as_deref().is_none_or(|urgency| urgency == text(&incident["urgency"]))
-            && (self.services.is_empty()
-                || self.services.iter().any(|id| id == text(&incident["service"]["id"])))
-            && self.key.as_deref().is_none_or(|key| key == text(&incident["incident_key"]))
+    fn matches(&self, incident: &Incident) -> bool {
+        let since = || Timestamp::parse(&incident.created_at);
+        self.statuses.iter().any(|status| status == incident.status.as_str())
+            && self.held == incident.hold.is_some()
+            && self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())
+            && (self.services.is_empty() || self.services.contains(&incident.service.id))
+            && (self.key.is_none() || self.key == incident.incident_key)
             && self.since.is_none_or(|wanted| since().is_some_and(|at| wanted <= at))
     }
 }
 
 /// The listed incidents, newest first.
 #[derive(Debug, Default)]
-struct List(BTreeMap<Reverse<u64>, Value>);
+struct List(BTreeMap<Reverse<u64>, Typed<Incident>>);
 
 impl List {
     /// Updates an incident; returns whether that changes the list. One that was listed for a reason that only the
     /// server knows (the key of a further alert) stays while nothing else excludes it.
-    fn observe(&mut self, incident: Value, wanted: &ListFilter) -> bool {
-        let number = Reverse(incident["incident_number"].as_u64().unwrap_or_default());
+    fn observe(&mut self, incident: Typed<Incident>, wanted: &ListFilter) -> bool {
+        let number = Reverse(incident.incident_number);
         let keyless = ListFilter { key: None, ..wanted.clone() };
         let known = self.0.get(&number);
         let takes = wanted.matches(&incident) || (known.is_some() && keyless.matches(&incident));
@@ -160,8 +159,8 @@ impl LiveList {
             // Only the server knows which resolved incidents belong to the list.
             Update::Synced if !self.listed => {
                 let mut before = std::mem::take(&mut self.list);
-                for incident in pages::list(client, request, "incidents", self.filter.limit).await?.items {
-                    let number = Reverse(incident["incident_number"].as_u64().unwrap_or_default());
+                for incident in client.list::<Incident>(request, self.filter.limit).await?.items {
+                    let number = Reverse(incident.incident_number);
                     if before.0.remove(&number).as_ref() != Some(&incident) {
                         self.print(session, &incident)?;
                     }
@@ -171,7 +170,7 @@ impl LiveList {
                 return Ok(true);
             }
             Update::Incident(incident) if self.listed => {
-                let changed = self.list.observe(incident.clone(), &self.filter);
+                let changed = self.list.observe((*incident).clone(), &self.filter);
                 if changed {
                     self.print(session, &incident)?;
                 }
@@ -192,11 +191,11 @@ impl LiveList {
     }
 
     /// Prints an incident where output is line by line, unless its line for people is the same as before.
-    fn print(&mut self, session: &mut Session, incident: &Value) -> anyhow::Result<()> {
+    fn print(&mut self, session: &mut Session, incident: &Typed<Incident>) -> anyhow::Result<()> {
         if session.out.can_redraw() {
             return Ok(());
         }
-        let number = incident["incident_number"].as_u64().unwrap_or_default();
+        let number = incident.incident_number;
         let now = session.now();
         if !session.out.has_whole_objects() {
             let moment = session.out.time_format(now);
@@ -217,7 +216,7 @@ impl LiveList {
 
     fn draw(&self, session: &mut Session) -> anyhow::Result<()> {
         let now = session.now();
-        let items: Vec<Value> = self.list.0.values().cloned().collect();
+        let items: Vec<_> = self.list.0.values().cloned().collect();
         let count = match items.len() {
             0 => "no incidents".to_owned(),
             count => view::count_of(count, "incident"),
@@ -233,7 +232,8 @@ impl LiveList {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use serde_json::{Value, json};
 
     use super::*;
 
@@ -249,6 +249,10 @@ mod tests {
         }
     }
 
+    fn read(json: Value) -> Typed<Incident> {
+        Typed::read(json).unwrap()
+    }
+
     fn incident(number: u64) -> Value {
         json!({
             "incident_number": number, "status": "triggered", "urgency": "high", "service": {"id": "PS"},
@@ -258,7 +262,7 @@ mod tests {
 
     #[test]
     fn takes_what_the_server_would_list() {
-        assert!(wanted().matches(&incident(1)));
+        assert!(wanted().matches(&read(incident(1))));
         for (field, value) in [
             ("status", json!("resolved")),
             ("urgency", json!("low")),
@@ -269,16 +273,16 @@ mod tests {
         ] {
             let mut other = incident(1);
             other[field] = value;
-            assert!(!wanted().matches(&other), "{field}");
+            assert!(!wanted().matches(&read(other)), "{field}");
         }
         let any = ListFilter { urgency: None, services: Vec::new(), key: None, since: None, ..wanted() };
-        assert!(any.matches(&json!({"status": "acknowledged"})));
+        assert!(any.matches(&read(json!({"status": "acknowledged"}))));
     }
 
     #[test]
     fn a_list_changes_when_it_looks_different() {
         let mut list = List::default();
-        let mut note = |incident: Value| list.observe(incident, &wanted());
+        let mut note = |incident: Value| list.observe(read(incident), &wanted());
         assert!(note(incident(1)));
         assert!(!note(incident(1)));
         let mut other_key = incident(1);

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use pd_tui::model::picker::Picker;
 use pd_tui::text::clean;
-use serde_json::Value;
+use pd_wire::rest::incident::Incident;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Row {
@@ -18,16 +18,15 @@ pub(super) struct Row {
 
 impl Row {
     /// Reads an incident; returns the text that is searched, too.
-    pub(super) fn read(incident: &Value) -> (String, Self) {
-        let text = |value: &Value| value.as_str().map(clean).unwrap_or_default();
+    pub(super) fn read(incident: &Incident) -> (String, Self) {
         let row = Self {
-            id: text(&incident["id"]),
-            number: incident["incident_number"].as_u64().unwrap_or(0),
-            status: text(&incident["status"]),
-            service: text(&incident["service"]["summary"]),
-            title: text(&incident["title"]),
+            id: clean(&incident.head.id),
+            number: incident.incident_number,
+            status: clean(incident.status.as_str()),
+            service: clean(incident.service.name()),
+            title: clean(&incident.title),
         };
-        let key = text(&incident["incident_key"]);
+        let key = clean(incident.incident_key.as_deref().unwrap_or_default());
         (format!("#{} {} {} {} {key}", row.number, row.status, row.service, row.title), row)
     }
 }
@@ -120,8 +119,9 @@ pub(super) mod tests {
         ]
         .iter()
         .map(|(number, status, service, title)| {
-            Row::read(&json!({"id": format!("Q{number}"), "incident_number": number, "status": status,
-                "service": {"summary": service}, "title": title, "incident_key": format!("key-{number}")}))
+            let json = json!({"id": format!("Q{number}"), "incident_number": number, "status": status,
+                "service": {"summary": service}, "title": title, "incident_key": format!("key-{number}")});
+            Row::read(&pd_wire::tolerant::read(&json).unwrap_or_default())
         })
         .collect()
     }

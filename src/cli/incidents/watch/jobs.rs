@@ -8,13 +8,13 @@ use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
+use pd_client::Typed;
+use pd_wire::rest::incident::Incident;
 use rustix::process::{Pid, Signal, kill_process_group};
-use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 use tokio::task::JoinSet;
 
-use super::super::view::text;
 use crate::child::pid;
 
 /// Maximum number of running commands.
@@ -45,7 +45,7 @@ impl Jobs {
     }
 
     /// Runs the command for this incident, at once or when another one ends.
-    pub(super) fn add(&mut self, incident: &Value) -> Result<(), String> {
+    pub(super) fn add(&mut self, incident: &Typed<Incident>) -> Result<(), String> {
         let job = Job::of(incident);
         if self.waiting.len() >= WAITING {
             return Err(format!("{}: the command is skipped: {WAITING} are waiting", job.name));
@@ -86,23 +86,23 @@ impl Jobs {
 }
 
 impl Job {
-    fn of(incident: &Value) -> Self {
-        let number = incident["incident_number"].as_u64().unwrap_or_default();
+    fn of(incident: &Typed<Incident>) -> Self {
+        let number = incident.incident_number;
         // The environment cannot hold NUL.
-        let plain = |value: &Value| text(value).replace('\0', "");
+        let plain = |text: &str| text.replace('\0', "");
         Self {
             name: format!("#{number}"),
             environment: vec![
-                ("PD_INCIDENT_ID", plain(&incident["id"])),
+                ("PD_INCIDENT_ID", plain(&incident.head.id)),
                 ("PD_INCIDENT_NUMBER", number.to_string()),
-                ("PD_INCIDENT_TITLE", plain(&incident["title"])),
-                ("PD_INCIDENT_STATUS", plain(&incident["status"])),
-                ("PD_INCIDENT_URGENCY", plain(&incident["urgency"])),
-                ("PD_INCIDENT_SERVICE", plain(&incident["service"]["summary"])),
-                ("PD_INCIDENT_KEY", plain(&incident["incident_key"])),
-                ("PD_INCIDENT_URL", plain(&incident["html_url"])),
+                ("PD_INCIDENT_TITLE", plain(&incident.title)),
+                ("PD_INCIDENT_STATUS", plain(incident.status.as_str())),
+                ("PD_INCIDENT_URGENCY", plain(incident.urgency.as_str())),
+                ("PD_INCIDENT_SERVICE", plain(incident.service.name())),
+                ("PD_INCIDENT_KEY", plain(incident.incident_key.as_deref().unwrap_or_default())),
+                ("PD_INCIDENT_URL", plain(incident.head.html_url.as_deref().unwrap_or_default())),
             ],
-            input: format!("{incident}\n").into_bytes(),
+            input: format!("{}\n", incident.json()).into_bytes(),
         }
     }
 

@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::time::Timestamp;
-use serde_json::Value;
-
-use super::super::view::text;
+use pd_wire::rest::incident::{Incident, IncidentStatus};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum IncidentChange {
@@ -71,17 +69,17 @@ impl Tracker {
     }
 
     /// Updates an incident; returns what happened to it.
-    pub(super) fn observe(&mut self, incident: &Value) -> Vec<IncidentChange> {
-        let id = text(&incident["id"]);
+    pub(super) fn observe(&mut self, incident: &Incident) -> Vec<IncidentChange> {
+        let id = &incident.head.id;
         if let Some(doubtful) = &mut self.unconfirmed {
             doubtful.remove(id);
         }
         let known = self.known.get(id).copied();
-        let status = match text(&incident["status"]) {
-            "triggered" if incident["hold"].is_object() => Some(Status::Held),
-            "triggered" => Some(Status::Triggered),
-            "acknowledged" => Some(Status::Acknowledged),
-            _ => None,
+        let status = match incident.status.known() {
+            Some(IncidentStatus::Triggered) if incident.hold.is_some() => Some(Status::Held),
+            Some(IncidentStatus::Triggered) => Some(Status::Triggered),
+            Some(IncidentStatus::Acknowledged) => Some(Status::Acknowledged),
+            Some(IncidentStatus::Resolved) | None => None,
         };
         match status {
             Some(status) => _ = self.known.insert(id.to_owned(), status),
@@ -104,25 +102,27 @@ impl Tracker {
         }
     }
 
-    fn is_new(&self, incident: &Value) -> bool {
-        let created = Timestamp::parse(text(&incident["created_at"]));
+    fn is_new(&self, incident: &Incident) -> bool {
+        let created = Timestamp::parse(&incident.created_at);
         // Times of incidents have no fractions of seconds.
         let second = std::time::Duration::from_secs(1);
         created.is_some_and(|at| self.began.is_some_and(|began| began <= at.plus(second)))
-            && !incident["hold"].is_object()
+            && incident.hold.is_none()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use pd_wire::tolerant;
+    use serde_json::{Value, json};
 
     use super::*;
 
-    fn incident(id: &str, status: &str, created_at: &str) -> Value {
+    fn incident(id: &str, status: &str, created_at: &str) -> Incident {
         let hold = if status == "held" { json!({"type": "paused"}) } else { Value::Null };
         let status = if status == "held" { "triggered" } else { status };
-        json!({"id": id, "status": status, "created_at": created_at, "hold": hold})
+        tolerant::read(&json!({"id": id, "status": status, "created_at": created_at, "hold": hold})).unwrap()
     }
 
     const BEFORE: &str = "2026-01-05T06:00:00Z";

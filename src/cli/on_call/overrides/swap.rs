@@ -9,8 +9,7 @@ use serde_json::{Value, json};
 use super::{DEFAULT_RANGE, ScheduleZoneArgs};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{items, text};
-use crate::lookup;
+use crate::loose::{items, text};
 use crate::output::escape;
 use crate::session::Session;
 
@@ -49,11 +48,11 @@ pub(super) struct Swap {
 
 pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exit> {
     let (client, now) = (session.client().await?, session.now());
-    let schedule = lookup::find(&client, Kind::Schedule, &args.schedule).await?;
+    let schedule = crate::loose::find(&client, Kind::Schedule, &args.schedule).await?;
     let (clock, path) = (args.clock.clock(&schedule, now)?, format!("/schedules/{}", text(&schedule["id"])));
     let (one, other) = (
-        lookup::find(&client, Kind::User, &args.user).await?,
-        lookup::find(&client, Kind::User, &args.with).await?,
+        crate::loose::find(&client, Kind::User, &args.user).await?,
+        crate::loose::find(&client, Kind::User, &args.with).await?,
     );
     if one["id"] == other["id"] {
         return Err(
@@ -66,7 +65,7 @@ pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exi
             .await?;
     let swapped = [(&other, first), (&one, second)];
     let overrides = swapped.map(|(user, (start, end))| {
-        let user = lookup::reference(Kind::User, user["id"].clone());
+        let user = crate::loose::reference(Kind::User, user["id"].clone());
         json!({"start": start.max(now).to_iso(), "end": end.to_iso(), "user": user})
     });
     let lines = swapped

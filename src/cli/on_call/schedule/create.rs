@@ -10,8 +10,8 @@ use pd_wire::configuration::{Configuration, Layer, Restriction, Schedule};
 use crate::configuration::{apply, export};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::text;
 use crate::lookup;
+use crate::loose::text;
 use crate::output::escape;
 use crate::services::maintenance;
 use crate::session::Session;
@@ -112,7 +112,7 @@ pub(super) async fn create(session: &mut Session, args: Create) -> anyhow::Resul
 pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyhow::Result<Exit> {
     let (LayerCommand::Add { named, .. } | LayerCommand::Remove(named)) = &command;
     let client = session.client().await?;
-    let found = lookup::find(&client, Kind::Schedule, &named.schedule).await?;
+    let found = crate::loose::find(&client, Kind::Schedule, &named.schedule).await?;
     let schedule = export::current(&client)
         .await?
         .schedules

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::describe_contact_method;
 use crate::error::Exit;
-use crate::incidents::view::{field, items, text};
 use crate::lookup;
+use crate::loose::{field, items, text};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking};
 use crate::session::Session;
 

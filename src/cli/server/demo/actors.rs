@@ -6,14 +6,21 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use http::Method;
+use pd_base::kind::Kind;
 use pd_client::contexts::Contexts;
-use pd_client::{Client, Error, Request, Secret, Target, Timeouts, events, incidents, pages};
+use pd_client::{Client, Error, Request, Secret, Target, Timeouts, events};
 use pd_wire::configuration::{Apply, Configuration};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::heartbeat::Heartbeat;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::schedule::{OverrideCreate, OverridesCreate, Schedule};
+use pd_wire::rest::token::{Token, TokenCreate};
+use pd_wire::rest::user::User;
 use serde_json::{Value, json};
 
 use super::story::{HEARTBEAT_KEY, Pace, StepAction, TEAM};
 use crate::error::CliError;
-use crate::incidents::view::{items, text};
+use crate::incidents::change_status::TargetStatus;
 use crate::session::Session;
 
 /// The server is local and idle.
@@ -49,15 +56,14 @@ pub(super) async fn prepare(session: &Session, contexts: &Path, pace: Pace) -> a
         .await
         .map_err(|error| setup_error(&error))?;
 
-    let users = pages::list(&owner, &Request::get("/users"), "users", 100).await?.items;
+    let users = owner.all::<User>(&Request::get("/users")).await?;
     let mut others = BTreeMap::new();
     for (name, email) in names {
-        let user = users.iter().find(|user| text(&user["email"]) == email);
+        let user = users.iter().find(|user| user.email == email);
         let user = user.with_context(|| format!("the demo's user {name} is missing"))?;
         others.insert(name.clone(), create_client(session, &owner, &name, user).await?);
     }
-    let bob =
-        users.iter().find(|user| text(&user["name"]) == "bob").context("the demo's user bob is missing")?;
+    let bob = users.iter().find(|user| user.name == "bob").context("the demo's user bob is missing")?;
     put_on_call(session, &owner, "primary", bob).await?;
     Ok(Actors { owner, others })
 }
@@ -72,25 +78,22 @@ fn setup_error(error: &Error) -> anyhow::Error {
 }
 
 /// Creates a token for the user, and a client with it.
-async fn create_client(
-    session: &Session,
-    owner: &Client,
-    name: &str,
-    user: &Value,
-) -> anyhow::Result<Client> {
-    let body = json!({"token": {"label": format!("{name}'s"), "user": {"id": user["id"], "type": "user_reference"}}});
-    let token = incidents::submit(owner, Method::POST, "/tokens", body, "token").await?;
-    let token = Some(Secret::new(text(&token["token"])));
+async fn create_client(session: &Session, owner: &Client, name: &str, user: &User) -> anyhow::Result<Client> {
+    let user = Some(ReferenceInput::new(Kind::User, &user.head.id));
+    let new = TokenCreate { label: Some(format!("{name}'s")), user, ..TokenCreate::default() };
+    let created = owner.submit::<Token>(Method::POST, "/tokens", json!(One(new))).await?;
+    let token = created.token.as_deref().map(Secret::new);
     session.client_with(Target { token, ..owner.target().clone() }, TIMEOUTS)
 }
 
-async fn put_on_call(session: &Session, owner: &Client, schedule: &str, user: &Value) -> anyhow::Result<()> {
-    let schedules = pages::list(owner, &Request::get("/schedules"), "schedules", 100).await?.items;
-    let schedule = schedules.iter().find(|it| text(&it["name"]) == schedule).context("no such schedule")?;
+async fn put_on_call(session: &Session, owner: &Client, schedule: &str, user: &User) -> anyhow::Result<()> {
+    let schedules = owner.all::<Schedule>(&Request::get("/schedules")).await?;
+    let schedule = schedules.iter().find(|it| it.name == schedule).context("no such schedule")?;
     let now = session.now();
-    let body = json!({"override": {"start": now.to_iso(), "end": now.plus(OVERRIDE_LENGTH).to_iso(),
-        "user": {"id": user["id"], "type": "user_reference"}}});
-    let path = format!("/schedules/{}/overrides", text(&schedule["id"]));
+    let user = ReferenceInput::new(Kind::User, &user.head.id);
+    let shift = OverrideCreate { start: now.to_iso(), end: now.plus(OVERRIDE_LENGTH).to_iso(), user };
+    let body = json!(OverridesCreate { one: Some(shift), many: None });
+    let path = format!("/schedules/{}/overrides", schedule.head.id);
     owner.send(&Request::command(Method::POST, path, body).with_key(owner.fresh_key())).await?;
     Ok(())
 }
@@ -108,13 +111,12 @@ impl Actors {
             StepAction::Resolve(it) => self.send_event(&it.resolve_event()).await,
             StepAction::Acknowledge(who, it) => {
                 let id = self.wait_for(|| self.incident_id(it.incident_key())).await?;
-                let change = json!({"id": id, "type": "incident_reference", "status": "acknowledged"});
-                incidents::change(self.client_of(who)?, &[change]).await?;
+                TargetStatus::Acknowledged.submit(self.client_of(who)?, &[&id], false).await?;
                 Ok(())
             }
             StepAction::Note(who, it, note) => {
                 let id = self.wait_for(|| self.incident_id(it.incident_key())).await?;
-                incidents::add_note(self.client_of(who)?, &id, note).await?;
+                self.client_of(who)?.add_note(&id, note).await?;
                 Ok(())
             }
             StepAction::Ping => {
@@ -155,23 +157,23 @@ impl Actors {
 
     /// The incident's id, once it exists: an event is accepted before its incident opens.
     async fn incident_id(&self, key: String) -> anyhow::Result<Option<String>> {
-        match incidents::find(&self.owner, &key).await {
-            Ok(incident) => Ok(Some(text(&incident["id"]).to_owned())),
+        match self.owner.find_incident(&key).await {
+            Ok(incident) => Ok(Some(incident.into_inner().head.id)),
             Err(Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }
 
-    async fn has_reached_level(&self, key: String, level: u64) -> anyhow::Result<Option<()>> {
-        let incident = incidents::find(&self.owner, &key).await?;
-        let at = incident["current_escalation_level"].as_u64().unwrap_or(0);
-        Ok((at >= level).then_some(()))
+    async fn has_reached_level(&self, key: String, level: u8) -> anyhow::Result<Option<()>> {
+        let incident = self.owner.find_incident(&key).await?;
+        Ok((incident.current_escalation_level >= level).then_some(()))
     }
 
     async fn has_missed_ping(&self) -> anyhow::Result<Option<()>> {
-        let all = pages::list(&self.owner, &Request::get("/heartbeats"), "heartbeats", 100).await?.items;
-        let all = Value::Array(all);
-        let ours = items(&all).find(|it| text(&it["key"]) == HEARTBEAT_KEY);
-        Ok(ours.filter(|it| text(&it["status"]) == "missed").map(|_| ()))
+        let heartbeats = self.owner.all::<Heartbeat>(&Request::get("/heartbeats")).await?;
+        Ok(heartbeats
+            .iter()
+            .any(|heartbeat| heartbeat.key == HEARTBEAT_KEY && heartbeat.status == "missed")
+            .then_some(()))
     }
 }

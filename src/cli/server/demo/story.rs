@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pd_wire::configuration::{Configuration, DurationValue};
+use pd_wire::event::{Enqueue, Payload};
 use serde_json::{Value, json};
 
 /// The team, in the format of `pd apply`.
@@ -49,7 +50,7 @@ pub(super) enum StepAction {
     /// The heartbeat's ping.
     Ping,
     /// Waits until the incident is at this level.
-    AwaitLevel(&'static Problem, u64),
+    AwaitLevel(&'static Problem, u8),
     /// Waits until the heartbeat is missed.
     AwaitMissedPing,
 }
@@ -194,25 +195,36 @@ impl Problem {
     /// The trigger event; `n` numbers one of several similar events.
     pub(super) fn event(&self, n: Option<usize>) -> Value {
         let name = |name: &str| n.map_or_else(|| name.to_owned(), |n| numbered(name, n));
-        json!({
-            "routing_key": self.integration.key,
-            "event_action": "trigger",
-            "dedup_key": name(self.key),
-            "client": "Prometheus",
-            "payload": {
-                "summary": self.summary,
-                "source": name(self.source),
-                "severity": self.severity,
-                "class": self.class,
-                "component": self.integration.service,
-                "custom_details": {self.detail.0: self.detail.1},
-            },
+        let (key, source) = (name(self.key), name(self.source));
+        let details = serde_json::value::to_raw_value(&json!({self.detail.0: self.detail.1})).ok();
+        let payload = Payload {
+            summary: Some(self.summary.into()),
+            source: Some(source.as_str().into()),
+            severity: Some(self.severity.into()),
+            class: Some(self.class.into()),
+            component: Some(self.integration.service.into()),
+            custom_details: details.as_deref(),
+            ..Payload::default()
+        };
+        json!(Enqueue {
+            client: Some("Prometheus".into()),
+            payload: Some(payload),
+            ..self.bare_event("trigger", &key)
         })
     }
 
     /// The resolve event.
     pub(super) fn resolve_event(&self) -> Value {
-        json!({"routing_key": self.integration.key, "event_action": "resolve", "dedup_key": self.incident_key()})
+        json!(self.bare_event("resolve", &self.incident_key()))
+    }
+
+    fn bare_event<'a>(&self, action: &'a str, key: &'a str) -> Enqueue<'a> {
+        Enqueue {
+            routing_key: Some(self.integration.key.into()),
+            event_action: Some(action.into()),
+            dedup_key: Some(key.into()),
+            ..Enqueue::default()
+        }
     }
 }
 

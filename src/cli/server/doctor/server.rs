@@ -5,11 +5,12 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use pd_client::contexts::Prompting;
 use pd_client::{Client, Error, Request, Target, Timeouts};
-use serde_json::Value;
+use pd_wire::rest::analysis::Check;
+use pd_wire::rest::user::User;
+use pd_wire::status::{Process, Provider, Stage, Status, Store};
 
 use super::Finding;
 use crate::error::{TOKEN_HINT, report};
-use crate::incidents::view::{items, text};
 use crate::on_call::mail_relays::MailRelays;
 use crate::session::Session;
 
@@ -105,7 +106,7 @@ async fn reach(session: &Session, door: Target) -> (Finding, bool) {
 async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
     let mut findings = vec![token_owner(client).await];
     let asked = session.clock().now();
-    let status = match client.fetch(&Request::get("/status"), "status").await {
+    let status = match client.one::<Status>(&Request::get("/status")).await {
         Ok(status) => status,
         Err(Error::NotFound { .. }) => {
             findings.push(Finding::ok("status", "the server has none: it is not `pd`"));
@@ -120,7 +121,7 @@ async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
     findings.push(version(&status));
     findings.extend(status_findings(&status));
     let check = Request::get("/check").with("weeks", "4");
-    match client.fetch(&check, "check").await {
+    match client.one::<Check>(&check).await {
         Ok(check) => findings.extend(policy_findings(&check)),
         Err(error) => findings.push(Finding::warn("reach", error.to_string(), "`pd check` asks again")),
     }
@@ -135,8 +136,8 @@ async fn token_owner(client: &Client) -> Finding {
     if client.target().token.is_none() {
         return Finding::fail("token", "there is none", TOKEN_HINT);
     }
-    match client.fetch(&Request::get("/users/me"), "user").await {
-        Ok(user) => Finding::ok("token", format!("of {}, {}", text(&user["name"]), text(&user["role"]))),
+    match client.one::<User>(&Request::get("/users/me")).await {
+        Ok(user) => Finding::ok("token", format!("of {}, {}", user.name, user.role)),
         // An account token has no user.
         Err(Error::Refused { status: 400, .. }) => Finding::ok("token", "of the account, not of a user"),
         Err(error @ Error::Auth { .. }) => {
@@ -148,8 +149,8 @@ async fn token_owner(client: &Client) -> Finding {
 }
 
 /// Compares the server's clock with this one, which was read before and after the request.
-fn clock(status: &Value, before: Timestamp, after: Timestamp) -> Option<Finding> {
-    let theirs = Timestamp::parse(text(&status["now"]))?;
+fn clock(status: &Status, before: Timestamp, after: Timestamp) -> Option<Finding> {
+    let theirs = Timestamp::parse(&status.now)?;
     let round = after.since(before);
     let ours = before.plus(round / 2);
     let (off, which) =
@@ -162,8 +163,8 @@ fn clock(status: &Value, before: Timestamp, after: Timestamp) -> Option<Finding>
     })
 }
 
-fn version(status: &Value) -> Finding {
-    let (theirs, ours) = (text(&status["version"]), env!("CARGO_PKG_VERSION"));
+fn version(status: &Status) -> Finding {
+    let (theirs, ours) = (&status.process.version, env!("CARGO_PKG_VERSION"));
     if theirs == ours {
         Finding::ok("version", format!("{ours} on both sides"))
     } else {
@@ -176,34 +177,35 @@ fn version(status: &Value) -> Finding {
 }
 
 /// Findings of the server's own status.
-fn status_findings(status: &Value) -> Vec<Finding> {
+fn status_findings(status: &Status) -> Vec<Finding> {
+    let process = &status.process;
     let mut findings = Vec::new();
-    if status["ready"] == Value::Bool(true) {
-        findings.push(Finding::ok("ready", format!("{} accepts events", text(&status["node"]))));
+    if process.health.ready {
+        findings.push(Finding::ok("ready", format!("{} accepts events", process.node)));
     }
-    for reason in items(&status["why_not"]) {
-        findings.push(Finding::fail("ready", text(reason), "events are refused until this is solved"));
+    for reason in &process.health.why_not {
+        findings.push(Finding::fail("ready", reason, "events are refused until this is solved"));
     }
-    findings.extend(items(&status["stages"]).filter_map(stage));
+    findings.extend(process.stages.iter().filter_map(stage));
     if findings.iter().all(|finding| finding.what != "work") {
         findings.push(Finding::ok("work", "all stages are up to date"));
     }
-    findings.extend(items(&status["stores"]).map(store));
-    findings.extend(providers(status));
-    if let Some(pressure @ ("busy" | "overloaded")) = status["load"]["pressure"].as_str() {
+    findings.extend(process.stores.iter().map(store));
+    findings.extend(providers(process));
+    if let pressure @ ("busy" | "overloaded") = process.load.pressure.as_str() {
         findings.push(Finding::warn(
             "load",
             pressure,
             "`pd status` shows what waits; docs/drills.md explains it",
         ));
     }
-    for job in items(&status["jobs"]) {
-        if let Some(failure) = job["failure"].as_str() {
-            let says = format!("{}: its last round failed: {failure}", text(&job["name"]));
+    for job in &process.jobs {
+        if let Some(failure) = &job.failure {
+            let says = format!("{}: its last round failed: {failure}", job.name);
             findings.push(Finding::warn("job", says, "`pd status --jobs` shows whether the next one does"));
         }
     }
-    if let Some(total @ 1..) = status["quarantine"]["total"].as_u64() {
+    if let total @ 1.. = status.quarantine.total {
         let says = format!("{total} inputs could not be processed");
         findings.push(Finding::warn(
             "quarantine",
@@ -211,39 +213,37 @@ fn status_findings(status: &Value) -> Vec<Finding> {
             "`pd status` shows the latest and why; please report it",
         ));
     }
-    for hint in items(&status["hints"]) {
-        findings.push(Finding::warn("hint", text(hint), "`pd status` has more"));
+    for hint in &process.hints {
+        findings.push(Finding::warn("hint", hint, "`pd status` has more"));
     }
     findings
 }
 
-fn stage(stage: &Value) -> Option<Finding> {
-    let name = text(&stage["name"]);
-    if let Some(reason) = stage["stopped"].as_str() {
+fn stage(stage: &Stage) -> Option<Finding> {
+    let name = &stage.name;
+    if let Some(reason) = &stage.stopped {
         return Some(Finding::fail(
             "work",
             format!("stage {name} has stopped: {reason}"),
             "start the server again",
         ));
     }
-    let oldest = stage["oldest_undone_seconds"].as_f64().unwrap_or(0.0);
+    let oldest = stage.oldest_undone_seconds;
     (oldest > OVERDUE_SECONDS).then(|| {
         let says = format!("stage {name} is behind: its oldest work is {oldest:.0} s old");
         Finding::fail("work", says, "`pd status` shows how many inputs wait, and the state of the store")
     })
 }
 
-fn store(store: &Value) -> Finding {
-    let name = format!("{} at {}", text(&store["name"]), text(&store["url"]));
-    if let Some(error) = store["error"].as_str() {
+fn store(store: &Store) -> Finding {
+    let name = format!("{} at {}", store.name, store.url);
+    if let Some(error) = &store.error {
         return Finding::fail("store", format!("{name}: {error}"), "check the disk or the cluster");
     }
-    let down: Vec<&str> = items(&store["nodes"])
-        .filter(|node| node["up"] == Value::Bool(false))
-        .map(|node| text(&node["address"]))
-        .collect();
+    let down: Vec<&str> =
+        store.nodes.iter().filter(|node| !node.up).map(|node| node.address.as_str()).collect();
     let away = if down.is_empty() { String::new() } else { format!("; down: {}", down.join(", ")) };
-    match store["margin"].as_i64() {
+    match store.margin {
         Some(margin) if margin <= 0 => Finding::fail(
             "store",
             format!("{name}: no more nodes may be lost{away}"),
@@ -258,13 +258,13 @@ fn store(store: &Value) -> Finding {
 }
 
 /// Providers with a problem, except for mail relays, which are tested. It is a failure if a channel has no other.
-fn providers(status: &Value) -> Vec<Finding> {
-    let all = items(&status["providers"]).filter(|it| it["channel"] != "email");
-    let finding = |it: &Value| {
-        let says = format!("{} ({}): {}", text(&it["name"]), text(&it["channel"]), it["problem"].as_str()?);
-        let todo = it["todo"].as_str().unwrap_or("check the network to it; messages are tried again");
-        let mut others = items(&status["providers"]).filter(|other| other["channel"] == it["channel"]);
-        let is_last = others.all(|other| other["problem"].is_string());
+fn providers(process: &Process) -> Vec<Finding> {
+    let all = process.providers.iter().filter(|provider| provider.channel != "email");
+    let finding = |provider: &Provider| {
+        let says = format!("{} ({}): {}", provider.name, provider.channel, provider.problem.as_ref()?);
+        let todo = provider.todo.as_deref().unwrap_or("check the network to it; messages are tried again");
+        let mut others = process.providers.iter().filter(|other| other.channel == provider.channel);
+        let is_last = others.all(|other| other.problem.is_some());
         Some(if is_last {
             Finding::fail("provider", says, todo)
         } else {
@@ -288,25 +288,24 @@ fn mail(relays: &MailRelays) -> Vec<Finding> {
 }
 
 /// Findings of `pd check`.
-fn policy_findings(check: &Value) -> Vec<Finding> {
-    let count = |name: &str| check[name].as_u64().unwrap_or_default();
-    if count("problems") + count("warnings") == 0 {
+fn policy_findings(check: &Check) -> Vec<Finding> {
+    if check.problems + check.warnings == 0 {
         return vec![Finding::ok("reach", "escalation policies always reach someone in the next 4 weeks")];
     }
-    let all: Vec<&Value> = items(&check["findings"]).collect();
-    let mut findings: Vec<Finding> = all
+    let mut findings: Vec<Finding> = check
+        .findings
         .iter()
         .take(SHOWN)
-        .map(|it| {
-            let (says, todo) = (text(&it["summary"]), "`pd check` shows when");
-            if it["severity"] == "problem" {
+        .map(|found| {
+            let (says, todo) = (&found.summary, "`pd check` shows when");
+            if found.severity == "problem" {
                 Finding::fail("reach", says, todo)
             } else {
                 Finding::warn("reach", says, todo)
             }
         })
         .collect();
-    let more = all.len().saturating_sub(SHOWN) + usize::try_from(count("more")).unwrap_or(usize::MAX);
+    let more = check.findings.len().saturating_sub(SHOWN) + check.more;
     if more > 0 {
         findings.push(Finding::warn("reach", format!("and {more} more"), "`pd check` lists them"));
     }
@@ -318,6 +317,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::super::State;
     use super::*;
+    use pd_wire::tolerant::read;
     use serde_json::json;
 
     fn states(findings: &[Finding]) -> Vec<(&str, State)> {
@@ -329,7 +329,7 @@ mod tests {
         let status = json!({"ready": true, "node": "a", "stages": [{"name": "incidents", "oldest_undone_seconds": 0.1}],
             "stores": [{"name": "doors", "url": "sqlite:a.db"}], "load": {"pressure": "none"}});
         assert_eq!(
-            states(&status_findings(&status)),
+            states(&status_findings(&read(&status).unwrap())),
             [("ready", State::Ok), ("work", State::Ok), ("store", State::Ok)]
         );
     }
@@ -342,7 +342,7 @@ mod tests {
                 {"name": "notify", "url": "c", "margin": 1, "nodes": [{"address": "10.0.0.1", "up": false}]}],
             "load": {"pressure": "busy"}, "jobs": [{"name": "purge", "failure": "x"}], "quarantine": {"total": 2}});
         assert_eq!(
-            states(&status_findings(&status)),
+            states(&status_findings(&read(&status).unwrap())),
             [
                 ("ready", State::Fail),
                 ("work", State::Fail),
@@ -363,7 +363,7 @@ mod tests {
         let provider = |channel, name, problem: Option<&str>| json!({"channel": channel, "name": name, "problem": problem});
         let status = json!({"providers": [provider("email", "smtp://mx:25", Some("denied")), provider("sms", "a", None),
             provider("sms", "b", Some("no balance")), provider("phone", "a", Some("no balance"))]});
-        let found = providers(&status);
+        let found = providers(&read(&status).unwrap());
         assert_eq!(states(&found), [("provider", State::Warn), ("provider", State::Fail)]);
         assert_eq!(found[0].says, "b (sms): no balance");
     }
@@ -372,9 +372,12 @@ mod tests {
     fn gaps_fail_and_warnings_warn() {
         let check = json!({"problems": 1, "warnings": 1, "more": 2,
             "findings": [{"severity": "problem", "summary": "a gap"}, {"severity": "warning", "summary": "one mail only"}]});
-        let found = states(&policy_findings(&check)).into_iter().map(|(_, state)| state).collect::<Vec<_>>();
+        let found = states(&policy_findings(&read(&check).unwrap()))
+            .into_iter()
+            .map(|(_, state)| state)
+            .collect::<Vec<_>>();
         assert_eq!(found, [State::Fail, State::Warn, State::Warn]);
-        assert_eq!(states(&policy_findings(&json!({"problems": 0, "warnings": 0}))), [("reach", State::Ok)]);
+        assert_eq!(states(&policy_findings(&Check::default())), [("reach", State::Ok)]);
     }
 
     #[test]
@@ -386,7 +389,7 @@ mod tests {
             ("2026-11-27T20:00:10.500Z", State::Warn, "10 s ahead"),
             ("2026-11-27T19:59:30.500Z", State::Warn, "30 s behind"),
         ] {
-            let finding = clock(&json!({"now": now}), before, after).unwrap();
+            let finding = clock(&read(&json!({"now": now})).unwrap(), before, after).unwrap();
             assert!(finding.state == state && finding.says.contains(says), "{finding:?}");
         }
     }

@@ -3,27 +3,26 @@
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use serde_json::Value;
+use pd_wire::status::{ProcessReport, Status, Store};
 
-use crate::incidents::view::{items, text};
 use crate::output::{TimeFormat, Tone, escape};
 
 /// A process reports four times a minute; one that has missed several reports is shown as silent.
 const SILENT: Duration = Duration::from_secs(60);
 
 /// Follows a store's line: how many nodes are up, and how many may still be lost. Empty for a file.
-pub(super) fn nodes_line(store: &Value) -> String {
-    let nodes: Vec<&Value> = items(&store["nodes"]).collect();
+pub(super) fn nodes_line(store: &Store) -> String {
+    let nodes = &store.nodes;
     if nodes.is_empty() {
         return String::new();
     }
     let down: Vec<String> = nodes
         .iter()
-        .filter(|node| node["up"] != Value::Bool(true))
-        .map(|node| format!("{} ({})", escape(text(&node["address"])), escape(text(&node["datacenter"]))))
+        .filter(|node| !node.up)
+        .map(|node| format!("{} ({})", escape(&node.address), escape(&node.datacenter)))
         .collect();
     let up = format!("; {} of {} nodes up", nodes.len() - down.len(), nodes.len());
-    let margin = match store["margin"].as_i64() {
+    let margin = match store.margin {
         Some(margin @ ..0) => Tone::Bad.paint(&format!(", {} missing for a quorum", -margin)),
         Some(0) => Tone::Bad.paint(", none more may be lost"),
         Some(margin) => format!(", {margin} more may be lost"),
@@ -38,40 +37,39 @@ pub(super) fn nodes_line(store: &Value) -> String {
 }
 
 /// A process of the installation. `status` is that of the process that answered.
-pub(super) fn process_lines(process: &Value, status: &Value, moment: &TimeFormat) -> String {
-    let told = text(&process["told_at"]);
-    let (told_at, now) = (Timestamp::parse(told), Timestamp::parse(text(&status["now"])));
+pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &TimeFormat) -> String {
+    let ProcessReport { process, told_at: told } = report;
+    let (told_at, now) = (Timestamp::parse(told), Timestamp::parse(&status.now));
     let is_silent = told_at.zip(now).is_some_and(|(told_at, now)| now.since(told_at) > SILENT);
-    let state = match (is_silent, process["ready"] == Value::Bool(true)) {
+    let state = match (is_silent, process.health.ready) {
         (true, _) => Tone::Bad.paint(&format!("silent since {}", moment.show(told))),
         (_, true) => Tone::Good.paint("ready"),
         (_, false) => Tone::Bad.paint("not ready"),
     };
-    let this = if process["process"] == status["process"] { " (this one)" } else { "" };
+    let this = if process.process == status.process.process { " (this one)" } else { "" };
     let mut out = format!(
         "process {}{this}: {state}; pd {}, up since {}\n",
-        escape(text(&process["node"])),
-        escape(text(&process["version"])),
-        moment.show(text(&process["started_at"])),
+        escape(&process.node),
+        escape(&process.version),
+        moment.show(&process.started_at),
     );
-    for stage in items(&process["stages"]) {
-        let name = escape(text(&stage["name"]));
-        if let Some(reason) = stage["stopped"].as_str() {
+    for stage in &process.stages {
+        let name = escape(&stage.name);
+        if let Some(reason) = &stage.stopped {
             out += &format!("  {name}: {}\n", Tone::Bad.paint(&format!("stopped: {}", escape(reason))));
             continue;
         }
-        let works: Vec<&str> = items(&stage["works_on"]).map(text).collect();
+        let works = stage.works_on.as_deref().unwrap_or_default();
         let does = if works.is_empty() { "follows".to_owned() } else { escape(&works.join(", ")) };
-        let oldest = match stage["oldest_undone_seconds"].as_f64() {
-            Some(age) if age > 0.0 => format!(", oldest work {age:.1}s old"),
+        let oldest = match stage.oldest_undone_seconds {
+            age if age > 0.0 => format!(", oldest work {age:.1}s old"),
             _ => String::new(),
         };
-        let replica = stage["replica_age_seconds"].as_f64();
-        let replica = replica.map_or(String::new(), |age| format!(", as of {age:.1}s ago"));
-        out += &format!("  {name} at {}{replica}: {does}{oldest}\n", stage["position"]);
+        let replica = stage.replica_age_seconds.map_or(String::new(), |age| format!(", as of {age:.1}s ago"));
+        out += &format!("  {name} at {}{replica}: {does}{oldest}\n", stage.position);
     }
-    for reason in items(&process["why_not"]).chain(items(&process["hints"])) {
-        out += &format!("  {}\n", Tone::Warning.paint(&escape(text(reason))));
+    for reason in process.health.why_not.iter().chain(&process.hints) {
+        out += &format!("  {}\n", Tone::Warning.paint(&escape(reason)));
     }
     out
 }

@@ -1,11 +1,9 @@
 //! `pd store check`: checks stores.
 
 use pd_base::config::StoreUrl;
-use pd_server::offline::{self, CheckStatus};
-use serde_json::Value;
+use pd_server::offline::{self, Check, CheckStatus};
 
 use crate::error::Exit;
-use crate::incidents::view::field;
 use crate::output::{Cell, Column, Tone, column, shrinking, wide};
 use crate::server::serve::InstallationArgs;
 use crate::session::Session;
@@ -30,37 +28,30 @@ pub(super) struct Args {
     place: InstallationArgs,
 }
 
-const COLUMNS: [Column; 4] = [
-    Column { shrinks: true, ..wide("STORE", |it, _| field(it, "store")) },
-    column("CHECK", |it, _| field(it, "check")),
-    column("VERDICT", |item, _| verdict(item)),
-    shrinking("RESULT", |it, _| field(it, "result")),
+const COLUMNS: [Column<Check>; 4] = [
+    Column { shrinks: true, ..wide("STORE", |check, _| Cell::new(&check.store)) },
+    column("CHECK", |check, _| Cell::new(check.check)),
+    column("VERDICT", |check, _| match check.verdict {
+        CheckStatus::Ok => Cell::new("ok"),
+        CheckStatus::Warning => Cell::new("warning").tone(Tone::Warning),
+        CheckStatus::Bad => Cell::new("bad").tone(Tone::Bad),
+    }),
+    shrinking("RESULT", |check, _| Cell::new(&check.result)),
 ];
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let stores = super::stores(&args.place, args.store)?;
     let data = args.place.data(session)?;
     let checks = offline::check(&stores, &data).await?;
-    let items = checks.iter().map(serde_json::to_value).collect::<Result<Vec<_>, _>>()?;
     let now = session.now();
     if session.out.is_text() {
-        for items in items.chunk_by(|a, b| a["store"] == b["store"]) {
-            let store = items.first().and_then(|item| item["store"].as_str()).unwrap_or_default();
-            session.out.note(store);
-            session.out.list("check", items, &COLUMNS, now)?;
+        for of_store in checks.chunk_by(|a, b| a.store == b.store) {
+            session.out.note(&of_store[0].store);
+            session.out.list("check", of_store, &COLUMNS, now)?;
         }
     } else {
-        session.out.list("check", &items, &COLUMNS, now)?;
+        session.out.list("check", &checks, &COLUMNS, now)?;
     }
     let is_bad = checks.iter().any(|check| check.verdict == CheckStatus::Bad);
     Ok(if is_bad { Exit::Failed } else { Exit::Ok })
-}
-
-fn verdict(item: &Value) -> Cell {
-    let tone = match item["verdict"].as_str() {
-        Some("ok") => Tone::Plain,
-        Some("warning") => Tone::Warning,
-        _ => Tone::Bad,
-    };
-    field(item, "verdict").tone(tone)
 }

@@ -1,7 +1,6 @@
 //! `pd store copy`: moves an installation to other stores.
 
 use pd_server::offline::{self, MoveRequest, MoveSummary, Phase};
-use serde_json::Value;
 
 use super::StoreLocation;
 use crate::error::Exit;
@@ -54,9 +53,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     .await;
     drop(bar);
     let moved = moved?;
-    let object: Value = serde_json::to_value(&moved)?;
     let now = session.now();
-    session.out.object("move", &object, |_| describe(&moved), now)?;
+    session.out.object("move", &moved, |_| describe(&moved), now)?;
     Ok(Exit::Ok)
 }
 

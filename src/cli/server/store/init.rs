@@ -41,9 +41,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         session.out.text(&lines.join("\n"))?;
         return Ok(Exit::Ok);
     }
-    let items = done.iter().map(serde_json::to_value).collect::<Result<Vec<_>, _>>()?;
-    let now = session.now();
-    session.out.list("store", &items, &[], now)?;
+    session.out.list::<InitResult>("store", &done, &[], session.now())?;
     Ok(Exit::Ok)
 }
 

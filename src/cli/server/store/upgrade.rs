@@ -1,8 +1,10 @@
 //! `pd store upgrade`: switches stored data to the newest format.
 
 use http::Method;
-use pd_client::{Request, incidents};
-use serde_json::{Value, json};
+use pd_client::Request;
+use pd_wire::rest::envelope::One;
+use pd_wire::status::{Format, Status};
+use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
@@ -27,12 +29,12 @@ pub(super) struct Args {
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let status = client.fetch(&Request::get("/status"), "status").await?;
-    let number = |name: &str| status[name].as_u64().unwrap_or(1).max(1);
-    let (format, newest) = (number("format"), number("newest_format"));
+    let status = client.one::<Status>(&Request::get("/status")).await?;
+    // The first release reports no formats.
+    let (format, newest) = (status.format.max(1), status.process.newest_format.max(1));
     let now = session.now();
     if format >= newest {
-        let version = json!({ "version": format });
+        let version = Format { version: format };
         session.out.object(
             "format",
             &version,
@@ -41,15 +43,13 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         )?;
         return Ok(Exit::Ok);
     }
-    let wanted = json!({ "version": newest });
+    let wanted = Format { version: newest };
     let what = format!("switch stored data from format {format} to {newest}");
     if let Some(exit) = args.dry.report(session, "format", &wanted, &what)? {
         return Ok(exit);
     }
-    let body = json!({ "format": wanted });
-    let switched = incidents::submit(&client, Method::PUT, "/format", body, "format").await?;
-    let said =
-        |_: &_| format!("stored data use format {} from now on", Value::to_string(&switched["version"]));
+    let switched = client.submit::<Format>(Method::PUT, "/format", json!(One(wanted))).await?;
+    let said = |_: &_| format!("stored data use format {} from now on", switched.version);
     session.out.object("format", &switched, said, now)?;
     Ok(Exit::Ok)
 }

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::{KindParser, Named, find, kind_of, read_settings};
 use crate::error::{CliError, Exit};
-use crate::incidents::view::{items, text};
+use crate::loose::{items, text};
 use crate::output::escape;
 use crate::session::Session;
 

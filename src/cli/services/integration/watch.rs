@@ -8,8 +8,7 @@ use serde_json::Value;
 
 use crate::error::Exit;
 use crate::incidents::follow;
-use crate::incidents::view::{field, items, text};
-use crate::lookup;
+use crate::loose::{field, items, text};
 use crate::output::{Column, column, shrinking};
 use crate::session::Session;
 
@@ -32,7 +31,7 @@ pub(super) struct Args {
 }
 
 const COLUMNS: [Column; 7] = [
-    column("TIME", |it, moment| follow::time_cell(&it["at"], moment)),
+    column("TIME", |it, moment| follow::time_cell(text(&it["at"]), moment)),
     column("VIA", |it, _| field(it, "via")),
     column("STATUS", |it, _| field(it, "status")),
     shrinking("SERVICE", |it, _| field(it, "service")),
@@ -44,7 +43,7 @@ const COLUMNS: [Column; 7] = [
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let service = match &args.service {
-        Some(name) => lookup::find(&client, Kind::Service, name).await?["name"].take(),
+        Some(name) => crate::loose::find(&client, Kind::Service, name).await?["name"].take(),
         None => Value::Null,
     };
     // What has a wrong key is for no service, and is what people look for.
