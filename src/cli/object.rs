@@ -7,7 +7,7 @@ use pd_client::{Client, Request, Typed};
 use pd_wire::rest::reference::AnyObject;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::dry_run::DryRun;
 use super::error::{CliError, Exit};
@@ -17,7 +17,7 @@ use super::references::{self, UsedBy};
 use super::session::Session;
 
 /// How the objects of a kind are shown and deleted.
-pub(super) struct Object<T: 'static = serde_json::Value> {
+pub(super) struct Object<T: 'static> {
     pub(super) kind: Kind,
     pub(super) columns: &'static [Column<T>],
     /// Parts that `show` requests in addition.
@@ -236,6 +236,13 @@ pub(super) fn head(
         told += &format!("{line}\n");
     }
     told + &format!("{}\n\n", Tone::Faint.paint(&format!("id {}", escape(id))))
+}
+
+/// The JSON of an object, with one more field.
+pub(crate) fn with_field(object: &impl Serialize, name: &str, value: &impl Serialize) -> Value {
+    let mut json = json!(object);
+    json[name] = json!(value);
+    json
 }
 
 /// A name or heading in bold.

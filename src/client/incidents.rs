@@ -3,7 +3,7 @@
 use http::Method;
 use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
 use pd_wire::rest::note::Note;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::error::Error;
 use super::http::{Client, Request};
@@ -174,47 +174,6 @@ async fn by_key(client: &Client, key: &str) -> Result<Typed<Incident>, Error> {
     let message = format!("no incident is called `{key}`");
     let not_found = Error::NotFound { message, path: "/incidents".to_owned() };
     found.into_iter().nth(open.unwrap_or(0)).ok_or(not_found)
-}
-
-/// [`Client::find_incident`], as JSON.
-pub async fn find(client: &Client, name: &str) -> Result<Value, Error> {
-    client.find_incident(name).await.map(Typed::into_json)
-}
-
-/// [`Client::incident`], as JSON.
-pub async fn get(client: &Client, id: &str) -> Result<Value, Error> {
-    client.incident(id).await.map(Typed::into_json)
-}
-
-/// [`Client::change_incidents`], as JSON.
-pub async fn change(client: &Client, changes: &[Value]) -> Result<Vec<Value>, Error> {
-    let mut changed = Vec::new();
-    for incidents in changes.chunks(BULK_MAX) {
-        let request = Request::command(Method::PUT, "/incidents", json!({ "incidents": incidents }));
-        changed.extend(client.many::<Incident>(&request.with_key(client.fresh_key())).await?);
-    }
-    Ok(changed.into_iter().map(Typed::into_json).collect())
-}
-
-/// [`Client::snooze_incidents`], as JSON.
-pub async fn snooze(client: &Client, ids: &[&str], seconds: u64, if_open: bool) -> Result<Vec<Value>, Error> {
-    Ok(client.snooze_incidents(ids, seconds, if_open).await?.into_iter().map(Typed::into_json).collect())
-}
-
-/// [`Client::submit`], as JSON.
-pub async fn submit(
-    client: &Client,
-    method: Method,
-    path: &str,
-    body: Value,
-    name: &str,
-) -> Result<Value, Error> {
-    client.fetch(&Request::command(method, path, body).with_key(client.fresh_key()), name).await
-}
-
-/// [`Client::add_note`], as JSON.
-pub async fn add_note(client: &Client, id: &str, content: &str) -> Result<Value, Error> {
-    client.add_note(id, content).await.map(Typed::into_json)
 }
 
 #[cfg(test)]

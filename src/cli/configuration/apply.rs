@@ -144,10 +144,9 @@ fn show(
     dry_run: bool,
     now: pd_base::time::Timestamp,
 ) -> anyhow::Result<()> {
-    let object = serde_json::to_value(plan)?;
     let describe =
         |_: &crate::output::TimeFormat| format!("{}{}", plan::describe(plan), plan::summary(plan, dry_run));
-    session.out.object("plan", &object, describe, now)?;
+    session.out.object("plan", plan, describe, now)?;
     for note in &plan.notes {
         session.out.note(&format!("note: {}", crate::output::escape(note)));
     }

@@ -2,11 +2,11 @@
 
 mod changed;
 
-use pd_client::Request;
-use serde_json::Value;
+use pd_client::{Request, Typed};
+use pd_wire::rest::audit::{Field, Record, Records};
 
 use crate::error::Exit;
-use crate::loose::{field, items, summary, text, time_cell};
+use crate::incidents::view::names;
 use crate::output::{Cell, Column, TimeFormat, column, shrinking};
 use crate::session::Session;
 use crate::time_args::{Direction, ZoneArgs};
@@ -45,30 +45,30 @@ pub(crate) struct Args {
     clock: ZoneArgs,
 }
 
-const COLUMNS: [Column; 5] = [
-    column("WHEN", |it, at| time_cell(&it["execution_time"], at)),
-    column("WHO", |it, _| summary(&it["actors"][0])),
-    column("ACTION", |it, _| field(it, "action")),
+const COLUMNS: [Column<Record>; 5] = [
+    column("WHEN", |it, at| Cell::new(at.show(&it.execution_time))),
+    column("WHO", |it, _| Cell::new(names(it.actors.first()))),
+    column("ACTION", |it, _| Cell::new(&it.action)),
     column("WHAT", |it, _| Cell::new(what(it))),
     shrinking("FIELDS", |it, _| Cell::new(fields(it))),
 ];
 
-fn what(record: &Value) -> String {
-    let kind = text(&record["root_resource"]["type"]);
+fn what(record: &Record) -> String {
+    let kind = record.root_resource.kind.as_str();
     let kind = kind.strip_suffix("_reference").unwrap_or(kind).replace('_', " ");
-    format!("{kind} {}", text(&record["root_resource"]["summary"]))
+    format!("{kind} {}", record.root_resource.name())
 }
 
 /// Old and new values of an update. Of a created or deleted object, all fields would be too much.
-fn fields(record: &Value) -> String {
-    if text(&record["action"]) != "update" {
+fn fields(record: &Record) -> String {
+    if record.action != "update" {
         return String::new();
     }
-    let field = |it: &Value| {
-        let side = |name: &str| it[name].as_str().unwrap_or("none").to_owned();
-        format!("{}: {} -> {}", text(&it["name"]), side("before_value"), side("value"))
+    let field = |field: &Field| {
+        let [before, after] = [&field.before_value, &field.value].map(|it| it.as_deref().unwrap_or("none"));
+        format!("{}: {before} -> {after}", field.name)
     };
-    items(&record["details"]["fields"]).map(field).collect::<Vec<_>>().join("; ")
+    record.details.fields.iter().map(field).collect::<Vec<_>>().join("; ")
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -88,15 +88,14 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
     let client = session.client().await?;
     let limit = usize::try_from(args.limit).unwrap_or(usize::MAX);
-    let mut records: Vec<Value> = Vec::new();
+    let mut records: Vec<Typed<Record>> = Vec::new();
     let mut cursor = String::new();
     while records.len() < limit {
         let page = (limit - records.len()).min(1_000);
         let request = request.clone().with("limit", page.to_string()).with("cursor", &cursor);
-        let mut body: Value = client.send(&request).await?.json()?;
-        let Value::Array(part) = body["records"].take() else { break };
-        records.extend(part);
-        match body["next_cursor"].as_str() {
+        let page = client.send(&request).await?.read::<Records>()?;
+        records.extend(page.embedded()?);
+        match &page.next_cursor {
             Some(next) => next.clone_into(&mut cursor),
             None => break,
         }
@@ -112,7 +111,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 /// Time, user and object, and below them the changed fields.
-fn describe(record: &Value, moment: &TimeFormat, width: usize) -> String {
+fn describe(record: &Record, moment: &TimeFormat, width: usize) -> String {
     const INDENT: &str = "    ";
     let head = COLUMNS[..4].iter().map(|column| (column.cell)(record, moment).to_string());
     let mut told = head.collect::<Vec<_>>().join("  ") + "\n";

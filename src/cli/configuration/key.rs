@@ -2,13 +2,16 @@
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Request, incidents};
-use serde_json::{Value, json};
+use pd_client::Request;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::token::{Scope, Token, TokenCreate};
+use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
+use crate::incidents::view::{names, time_cell};
 use crate::lookup;
-use crate::loose::{field, names, text, time_cell};
 use crate::object::{Deletion, NamePart, Object, takes};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
@@ -101,17 +104,17 @@ enum Command {
     RevokeLinks(RevokeLinks),
 }
 
-const COLUMNS: [Column; 7] = [
-    shrinking("LABEL", |it, _| field(it, "label")),
-    column("USER", |it, _| Cell::new(names(&it["user"]))),
-    column("SCOPE", |it, _| field(it, "scope")),
-    column("EXPIRES", |it, at| time_cell(&it["expires_at"], at)),
-    column("ID", |it, _| field(it, "id")),
-    wide("ROLE", |it, _| field(it, "role")),
-    wide("CREATED", |it, at| time_cell(&it["created_at"], at)),
+const COLUMNS: [Column<Token>; 7] = [
+    shrinking("LABEL", |it, _| Cell::new(&it.label)),
+    column("USER", |it, _| Cell::new(names(&it.user))),
+    column("SCOPE", |it, _| Cell::new(it.scope.as_str())),
+    column("EXPIRES", |it, at| time_cell(&it.expires_at, at)),
+    column("ID", |it, _| Cell::new(&it.head.id)),
+    wide("ROLE", |it, _| it.role.as_ref().map(|role| Cell::new(role.as_str())).unwrap_or_default()),
+    wide("CREATED", |it, at| Cell::new(at.show(&it.created_at))),
 ];
 
-const TOKENS: Object = Object::new(Kind::Token, &COLUMNS);
+const TOKENS: Object<Token> = Object::new(Kind::Token, &COLUMNS);
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
@@ -139,28 +142,24 @@ async fn revoke_links(session: &mut Session, dry: DryRun) -> anyhow::Result<Exit
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let mut token = json!({"label": args.label});
+    let what = format!("create the token {}", escape(&args.label));
+    let mut token = TokenCreate {
+        label: Some(args.label),
+        scope: if args.agent { Some(Scope::Agent) } else { args.read.then_some(Scope::Read) },
+        role: serde_json::from_value(args.role.into())?,
+        ..TokenCreate::default()
+    };
     if let Some(user) = &args.user {
-        token["user"] = crate::loose::reference(Kind::User, lookup::id(&client, Kind::User, user).await?);
-    }
-    if args.agent {
-        token["scope"] = "agent".into();
-    } else if args.read {
-        token["scope"] = "read".into();
-    }
-    if let Some(role) = args.role {
-        token["role"] = role.into();
+        token.user = Some(ReferenceInput::new(Kind::User, lookup::id(&client, Kind::User, user).await?));
     }
     if let Some(expires) = &args.expires {
-        token["expires_at"] = args.clock.clock(now)?.parse_start(expires)?.to_iso().into();
+        token.expires_at = Some(args.clock.clock(now)?.parse_start(expires)?.to_iso());
     }
-    let what = format!("create the token {}", escape(text(&token["label"])));
     if let Some(exit) = args.dry.report(session, "token", &token, &what)? {
         return Ok(exit);
     }
-    let made: Value =
-        incidents::submit(&client, Method::POST, "/tokens", json!({ "token": token }), "token").await?;
-    let secret = escape(text(&made["token"]));
+    let made = client.submit::<Token>(Method::POST, "/tokens", json!(One(token))).await?;
+    let secret = escape(made.token.as_deref().unwrap_or_default());
     if session.out.is_quiet() {
         // Scripts need the token here, not its id.
         session.out.text(&secret)?;

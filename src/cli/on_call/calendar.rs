@@ -8,14 +8,16 @@ use http::Method;
 use pd_base::encoding;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
+use pd_client::Request;
 use pd_client::names::shorten;
-use pd_client::{Request, incidents, pages};
-use serde_json::{Value, json};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::feed::{Calendar, CalendarUpdate};
+use pd_wire::rest::reference::ReferenceInput;
+use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::incidents::view::count_of;
-use crate::loose::{field, items, names, text};
+use crate::incidents::view::{count_of, names};
 use crate::object::{NamePart, Object, Removal, takes};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking};
 use crate::session::Session;
@@ -81,21 +83,21 @@ enum Command {
     Delete(Removal),
 }
 
-const COLUMNS: [Column; 4] = [
-    shrinking("NAME", |it, _| field(it, "name")),
-    shrinking("USERS", |it, _| Cell::new(names(&it["users"]))),
-    column("EVENTS", |it, _| Cell::new(items(&it["absences"]).count().to_string())),
-    column("ID", |it, _| field(it, "id")),
+const COLUMNS: [Column<Calendar>; 4] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    shrinking("USERS", |it, _| Cell::new(names(&it.users))),
+    column("EVENTS", |it, _| Cell::new(it.absences.len().to_string())),
+    column("ID", |it, _| Cell::new(&it.head.id)),
 ];
 
-const CALENDARS: Object = Object::new(Kind::Calendar, &COLUMNS);
+const CALENDARS: Object<Calendar> = Object::new(Kind::Calendar, &COLUMNS);
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         Command::Import(args) => import(session, args).await,
         Command::List => CALENDARS.list(session, NamePart::default()).await,
         Command::Delete(args) => {
-            let what = |it: &Value| format!("delete the calendar {}", escape(text(&it["name"])));
+            let what = |it: &Calendar| format!("delete the calendar {}", escape(&it.name));
             match CALENDARS.remove(session, &args, what).await? {
                 Some(gone) => CALENDARS.print(session, &gone, |_| "the calendar is deleted".to_owned()),
                 None => Ok(Exit::Ok),
@@ -108,54 +110,55 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
     let content = content(&args.file)?;
     let client = session.client().await?;
     let ids = lookup::ids(&client, Kind::User, &args.user).await?;
-    let users: Vec<_> = ids.into_iter().map(|id| crate::loose::reference(Kind::User, id)).collect();
-    let mut calendar = json!({"name": args.name, "users": users, "ical": content});
-    if let Some(zone) = args.zone {
-        calendar["time_zone"] = zone.into();
-    }
-    let known = pages::all(&client, &Request::get("/calendars"), "calendars").await?;
-    let (method, path, to) = match known.iter().find(|it| text(&it["name"]) == args.name) {
-        Some(known) => (Method::PUT, format!("/calendars/{}", text(&known["id"])), "replace"),
+    let calendar = CalendarUpdate {
+        name: Some(args.name.clone()),
+        users: Some(ids.into_iter().map(|id| ReferenceInput::new(Kind::User, id)).collect()),
+        absences: None,
+        ical: Some(content),
+        time_zone: args.zone,
+    };
+    let known = client.all::<Calendar>(&Request::get("/calendars")).await?;
+    let (method, path, to) = match known.iter().find(|it| it.name == args.name) {
+        Some(known) => (Method::PUT, format!("/calendars/{}", &known.head.id), "replace"),
         None => (Method::POST, "/calendars".to_owned(), "create"),
     };
     let what = format!("{to} the calendar {}", escape(&args.name));
     if let Some(exit) = args.dry.report(session, "calendar", &calendar, &what)? {
         return Ok(exit);
     }
-    let body = json!({ "calendar": calendar });
-    let made = incidents::submit(&client, method, &path, body, "calendar").await?;
+    let made = client.submit::<Calendar>(method, &path, json!(One(calendar))).await?;
     let now = session.now();
     CALENDARS.print(session, &made, |_| describe_import(&made, now))
 }
 
-fn describe_import(made: &Value, now: Timestamp) -> String {
-    let events = |it: &Value| {
-        let events = count_of(items(&it["absences"]).count(), "event");
-        format!("{events} of {}: {}", escape(text(&it["name"])), escape(&names(&it["users"])))
+fn describe_import(made: &Calendar, now: Timestamp) -> String {
+    let events = |calendar: &Calendar| {
+        let events = count_of(calendar.absences.len(), "event");
+        format!("{events} of {}: {}", escape(&calendar.name), escape(&names(&calendar.users)))
     };
+    let import = made.import.clone().unwrap_or_default();
     let mut lines = vec![events(made)];
     // Users in other time zones get a calendar of their own, with other times.
-    lines.extend(items(&made["import"]["others"]).map(events));
-    let is_ahead = |it: &&Value| Timestamp::parse(text(&it["end"])).is_some_and(|end| end > now);
-    if let Some(next) = items(&made["absences"]).find(is_ahead) {
-        let (start, end) =
-            (time_args::zoned_time(text(&next["start"])), time_args::zoned_time(text(&next["end"])));
+    lines.extend(import.others.iter().map(events));
+    if let Some(next) = made.absences.iter().find(|it| Timestamp::parse(&it.end).is_some_and(|end| end > now))
+    {
+        let (start, end) = (time_args::zoned_time(&next.start), time_args::zoned_time(&next.end));
         lines.push(format!("next off call from {start} to {end}"));
     }
-    let import = &made["import"];
-    let absent = items(&import["absent_layers"])
+    let absent = import
+        .absent_layers
+        .iter()
         .map(|layer| super::schedule::describe_absence(layer, time_args::zoned_time));
     lines.extend(shorten(absent, ABSENT_SHOWN, "more: `pd check --weeks 26` shows all"));
-    for skipped in items(&import["skipped"]) {
-        let (event, reason) = (escape(text(&skipped["event"])), escape(text(&skipped["reason"])));
+    for skipped in &import.skipped {
+        let (event, reason) = (escape(&skipped.event), escape(&skipped.reason));
         lines.push(format!("{}: {event} {reason}", Tone::Warning.paint("ignored")));
     }
-    let count = |name: &str| import[name].as_u64().unwrap_or_default();
-    if count("more_skipped") > 0 {
-        lines.push(format!("and {} more are ignored", count("more_skipped")));
+    if import.more_skipped > 0 {
+        lines.push(format!("and {} more are ignored", import.more_skipped));
     }
-    if count("past") > 0 {
-        lines.push(format!("{} more are in the past", count("past")));
+    if import.past > 0 {
+        lines.push(format!("{} more are in the past", import.past));
     }
     lines.join("\n")
 }

@@ -5,12 +5,11 @@ use std::time::Duration;
 use jiff::tz::TimeZone;
 use pd_base::time::Timestamp;
 use pd_client::Request;
-use serde_json::Value;
+use pd_wire::rest::analysis::{Check, Finding, Period};
 
 use super::mail_relays::MailRelays;
 use crate::error::Exit;
 use crate::incidents::view::count_of;
-use crate::loose::{items, text};
 use crate::output::{Tone, escape};
 use crate::session::Session;
 use crate::time_args;
@@ -50,41 +49,37 @@ pub(crate) struct Args {
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let request = Request::get("/check").with("weeks", args.weeks.to_string());
-    let mut check = client.fetch(&request, "check").await?;
+    let mut check = client.one::<Check>(&request).await?.into_inner();
     // Without the state of the relays, the rest of the check still holds.
     if let Ok(relays) = MailRelays::test(&client).await {
-        let mut typed = pd_wire::tolerant::read(&check)?;
-        relays.add_to(&mut typed);
-        check = serde_json::to_value(typed)?;
+        relays.add_to(&mut check);
     }
     let now = session.now();
     session.out.object("check", &check, |_| describe(&check, args.weeks), now)?;
-    let count = |name: &str| check[name].as_u64().unwrap_or_default();
-    let found = count("problems") > 0 || args.strict && count("warnings") > 0;
+    let found = check.problems > 0 || args.strict && check.warnings > 0;
     Ok(if found { Exit::ProblemsFound } else { Exit::Ok })
 }
 
-fn describe(check: &Value, weeks: u8) -> String {
+fn describe(check: &Check, weeks: u8) -> String {
     let mut lines = Vec::new();
-    for finding in items(&check["findings"]) {
-        let severity = text(&finding["severity"]);
+    for finding in &check.findings {
+        let severity = &finding.severity;
         let tone = if severity == "problem" { Tone::Bad } else { Tone::Warning };
-        lines.push(format!("{}: {}", tone.paint(&escape(severity)), escape(text(&finding["summary"]))));
+        lines.push(format!("{}: {}", tone.paint(&escape(severity)), escape(&finding.summary)));
         lines.extend(spans(finding));
     }
-    let count = |name: &str| check[name].as_u64().unwrap_or_default();
-    if count("more") > 0 {
-        lines.push(format!("{} more are not shown", count("more")));
+    if check.more > 0 {
+        lines.push(format!("{} more are not shown", check.more));
     }
     let weeks = if weeks == 1 { "week".to_owned() } else { count_of(weeks, "week") };
     let looked_at = format!(
         "checked {}, {}, {} and {} for the next {weeks}",
-        count_of(count("policies"), "policy"),
-        count_of(count("services"), "service"),
-        count_of(count("schedules"), "schedule"),
-        count_of(count("users"), "user")
+        count_of(check.policies, "policy"),
+        count_of(check.services, "service"),
+        count_of(check.schedules, "schedule"),
+        count_of(check.users, "user")
     );
-    let (problems, warnings) = (count("problems"), count("warnings"));
+    let (problems, warnings) = (check.problems, check.warnings);
     lines.push(if problems == 0 {
         let all = Tone::Good.paint("ok: escalation policies always reach someone");
         format!("{all}; {}; {looked_at}", count_of(warnings, "warning"))
@@ -95,13 +90,12 @@ fn describe(check: &Value, weeks: u8) -> String {
     lines.join("\n")
 }
 
-fn spans(finding: &Value) -> Vec<String> {
-    let zone_name = text(&finding["time_zone"]);
+fn spans(finding: &Finding) -> Vec<String> {
+    let zone_name = &finding.time_zone;
     let zone = TimeZone::get(zone_name).unwrap_or(TimeZone::UTC);
     let mut lines: Vec<String> =
-        items(&finding["spans"]).map(|span| format!("  {}", line(span, &zone, zone_name))).collect();
-    let beyond = finding["more_spans"].as_u64().unwrap_or_default();
-    let more = lines.len().saturating_sub(SPANS_SHOWN) as u64 + beyond;
+        finding.spans.iter().map(|span| format!("  {}", line(span, &zone, zone_name))).collect();
+    let more = lines.len().saturating_sub(SPANS_SHOWN) + finding.more_spans;
     lines.truncate(SPANS_SHOWN);
     if more > 0 {
         lines.push(format!("  and {more} more times"));
@@ -109,8 +103,8 @@ fn spans(finding: &Value) -> Vec<String> {
     lines
 }
 
-fn line(span: &Value, zone: &TimeZone, name: &str) -> String {
-    let (start, end) = (text(&span["start"]), text(&span["end"]));
+fn line(span: &Period, zone: &TimeZone, name: &str) -> String {
+    let (start, end) = (&span.start, &span.end);
     let (Some(from), Some(until)) = (Timestamp::parse(start), Timestamp::parse(end)) else {
         return escape(&format!("{start} to {end}"));
     };

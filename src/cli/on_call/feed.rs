@@ -3,13 +3,16 @@
 use http::Method;
 use pd_base::kind::Kind;
 use pd_client::Request;
-use serde_json::{Value, json};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::feed::{Feed, FeedCreate};
+use pd_wire::rest::reference::ReferenceInput;
+use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::loose::{field, summary, text, time_cell};
+use crate::lookup;
 use crate::object::{NamePart, Object, Removal, takes};
-use crate::output::{Column, column, escape, shrinking};
+use crate::output::{Cell, Column, column, escape, shrinking};
 use crate::session::Session;
 
 /// Manage iCalendar feeds of shifts
@@ -58,20 +61,20 @@ enum Command {
     Delete(Removal),
 }
 
-const COLUMNS: [Column; 3] = [
-    shrinking("OF", |it, _| summary(&it["of"])),
-    column("CREATED", |it, at| time_cell(&it["created_at"], at)),
-    column("ID", |it, _| field(it, "id")),
+const COLUMNS: [Column<Feed>; 3] = [
+    shrinking("OF", |it, _| Cell::new(it.of.name())),
+    column("CREATED", |it, at| Cell::new(at.show(&it.created_at))),
+    column("ID", |it, _| Cell::new(&it.head.id)),
 ];
 
-const FEEDS: Object = Object::new(Kind::Feed, &COLUMNS);
+const FEEDS: Object<Feed> = Object::new(Kind::Feed, &COLUMNS);
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         Command::Create(args) => create(session, args).await,
         Command::List => FEEDS.list(session, NamePart::default()).await,
         Command::Delete(args) => {
-            let what = |it: &Value| format!("delete the feed {}", escape(text(&it["id"])));
+            let what = |it: &Feed| format!("delete the feed {}", escape(&it.head.id));
             match FEEDS.remove(session, &args, what).await? {
                 Some(gone) => FEEDS.print(session, &gone, |_| "the feed is deleted".to_owned()),
                 None => Ok(Exit::Ok),
@@ -87,14 +90,14 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         (Some(user), _) => (Kind::User, user),
         (None, schedule) => (Kind::Schedule, schedule.unwrap_or_default()),
     };
-    let of = crate::loose::find(&client, kind, &given).await?;
-    let body = json!({"feed": {"of": crate::loose::reference(kind, of["id"].clone())}});
-    let what = format!("create a feed of the shifts of {}", escape(text(&of["name"])));
-    if let Some(exit) = args.dry.report(session, "feed", &body["feed"], &what)? {
+    let of = lookup::find(&client, kind, &given).await?;
+    let new = FeedCreate { of: ReferenceInput::new(kind, &of.head.id) };
+    let what = format!("create a feed of the shifts of {}", escape(of.display_name().unwrap_or_default()));
+    if let Some(exit) = args.dry.report(session, "feed", &new, &what)? {
         return Ok(exit);
     }
-    let feed = client.fetch(&Request::command(Method::POST, "/feeds", body), "feed").await?;
-    FEEDS.print(session, &feed, |_| escape(text(&feed["url"])))?;
+    let feed = client.one::<Feed>(&Request::command(Method::POST, "/feeds", json!(One(new)))).await?;
+    FEEDS.print(session, &feed, |_| escape(feed.url.as_deref().unwrap_or_default()))?;
     if session.out.is_text() {
         session.out.note("anyone with this URL can read the shifts; it is not shown again");
     }

@@ -1,15 +1,19 @@
 //! `pd oncall`: who is on call.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Client, Request, pages};
-use serde_json::{Value, json};
+use pd_client::{Client, Request, Typed};
+use pd_wire::rest::oncall::Oncall;
+use pd_wire::rest::reference::Reference;
+use pd_wire::rest::schedule::{Entry, Schedule};
+use serde_json::json;
 
 use crate::error::Exit;
+use crate::incidents::view::{names, time_cell};
 use crate::lookup;
-use crate::loose::{items, summary, text, time_cell};
 use crate::output::{Cell, Column, Format, column, escape, shrinking};
 use crate::session::Session;
 use crate::time_args::ZoneArgs;
@@ -56,15 +60,16 @@ pub(crate) struct Args {
     limit: u32,
 }
 
-const COLUMNS: [Column; 6] = [
-    shrinking("POLICY", |it, _| summary(&it["escalation_policy"])),
+const COLUMNS: [Column<Oncall>; 6] = [
+    shrinking("POLICY", |it, _| Cell::new(it.escalation_policy.name())),
+    // A schedule that no policy uses is at no level.
     column("LEVEL", |it, _| {
-        Cell::new(it["escalation_level"].as_u64().map(|level| level.to_string()).unwrap_or_default())
+        if it.escalation_level == 0 { Cell::default() } else { Cell::new(it.escalation_level.to_string()) }
     }),
-    column("USER", |it, _| summary(&it["user"])),
-    shrinking("SCHEDULE", |it, _| summary(&it["schedule"])),
-    column("FROM", |it, at| time_cell(&it["start"], at)),
-    column("UNTIL", |it, at| time_cell(&it["end"], at)),
+    column("USER", |it, _| Cell::new(it.user.name())),
+    shrinking("SCHEDULE", |it, _| Cell::new(names(it.schedule.as_deref()))),
+    column("FROM", |it, at| time_cell(&it.start, at)),
+    column("UNTIL", |it, at| time_cell(&it.end, at)),
 ];
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -89,7 +94,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             request = request.with(name, id);
         }
     }
-    let mut listed = pages::list(&client, &request, "oncalls", args.limit as usize).await?;
+    let mut listed = client.list::<Oncall>(&request, args.limit as usize).await?;
     if args.policy.is_empty() {
         for id in lookup::ids(&client, Kind::Schedule, &args.schedule).await? {
             let unasked = unused_schedule(&client, &id, since, until).await?;
@@ -100,14 +105,12 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             listed.items.extend(unasked.into_iter().flat_map(|(_, serving)| serving));
         }
         let users = lookup::ids(&client, Kind::User, &args.user).await?;
-        listed.items.retain(|it| users.is_empty() || users.iter().any(|id| id == text(&it["user"]["id"])));
+        listed.items.retain(|it| users.is_empty() || users.contains(&it.user.id));
     }
     if session.out.is_quiet() || session.out.format() == Format::Name {
         // An on-call entry has no id; its user has one.
-        let mut users: Vec<Value> = listed.items.iter_mut().map(|it| it["user"].take()).collect();
-        users.sort_by(|a, b| text(&a["id"]).cmp(text(&b["id"])));
-        users.dedup_by(|a, b| a["id"] == b["id"]);
-        listed.items = users;
+        let users: BTreeMap<_, _> = listed.items.iter().map(|it| (&it.user.id, json!(it.user))).collect();
+        listed.items = users.into_values().map(Typed::read).collect::<Result<_, _>>()?;
     }
     session.out.list("user", &listed.items, &COLUMNS, now)?;
     if listed.items.is_empty() && session.out.is_text() {
@@ -125,7 +128,7 @@ async fn unused_schedule(
     id: &str,
     since: Timestamp,
     until: Option<Timestamp>,
-) -> anyhow::Result<Option<(String, Vec<Value>)>> {
+) -> anyhow::Result<Option<(String, Vec<Typed<Oncall>>)>> {
     // A range of one second is the shortest that contains a shift.
     let end = until.unwrap_or(since).max(since.plus(Duration::from_secs(1)));
     let request = Request::get(format!("/schedules/{id}"))
@@ -133,30 +136,21 @@ async fn unused_schedule(
         .with("until", end.to_iso())
         .with("overflow", "true")
         .with("time_zone", "UTC");
-    let schedule = client.fetch(&request, "schedule").await?;
-    if items(&schedule["escalation_policies"]).next().is_some() {
+    let Schedule { head, name, escalation_policies, final_schedule, .. } =
+        client.one::<Schedule>(&request).await?.into_inner();
+    if !escalation_policies.is_empty() {
         return Ok(None);
     }
-    let reference = json!({
-        "id": schedule["id"],
-        "type": "schedule_reference",
-        "summary": schedule["name"],
-        "self": schedule["self"],
-        "html_url": schedule["html_url"],
-    });
-    let begun = |entry: &&Value| {
-        until.is_some() || Timestamp::parse(text(&entry["start"])).is_some_and(|start| start <= since)
+    let reference = Reference { kind: "schedule_reference".to_owned(), summary: Some(name.clone()), ..head };
+    let begun = |entry: &&Entry| {
+        until.is_some() || Timestamp::parse(&entry.start).is_some_and(|start| start <= since)
     };
-    let serving =
-        items(&schedule["final_schedule"]["rendered_schedule_entries"]).filter(begun).map(|entry| {
-            json!({
-                "escalation_policy": null,
-                "escalation_level": null,
-                "schedule": reference,
-                "user": entry["user"],
-                "start": entry["start"],
-                "end": entry["end"],
-            })
-        });
-    Ok(Some((text(&schedule["name"]).to_owned(), serving.collect())))
+    let entries = final_schedule.unwrap_or_default().rendered_schedule_entries;
+    let serving = entries.iter().filter(begun).map(|entry| {
+        Typed::read(json!({
+            "escalation_policy": null, "escalation_level": null, "schedule": reference,
+            "user": entry.user, "start": entry.start, "end": entry.end,
+        }))
+    });
+    Ok(Some((name, serving.collect::<Result<_, _>>()?)))
 }

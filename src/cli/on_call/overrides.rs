@@ -7,13 +7,16 @@ use std::time::Duration;
 use http::Method;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Request, incidents};
-use serde_json::{Value, json};
+use pd_client::Request;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::schedule::{Override, OverrideCreate, OverridesCreate, Schedule};
+use pd_wire::rest::user::User;
+use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::loose::{field, summary, text, time_cell};
-use crate::output::{Column, TimeFormat, column, escape, shrinking};
+use crate::lookup;
+use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking};
 use crate::session::Session;
 use crate::time_args::{Direction, WallClock, length};
 
@@ -55,8 +58,8 @@ struct ScheduleZoneArgs {
 }
 
 impl ScheduleZoneArgs {
-    fn clock(&self, schedule: &Value, now: Timestamp) -> anyhow::Result<WallClock> {
-        WallClock::of(self.zone.as_deref(), Some(text(&schedule["time_zone"])), now)
+    fn clock(&self, schedule: &Schedule, now: Timestamp) -> anyhow::Result<WallClock> {
+        WallClock::of(self.zone.as_deref(), Some(&schedule.time_zone), now)
     }
 }
 
@@ -125,11 +128,11 @@ struct Delete {
     dry: DryRun,
 }
 
-const COLUMNS: [Column; 4] = [
-    shrinking("USER", |it, _| summary(&it["user"])),
-    column("FROM", |it, at| time_cell(&it["start"], at)),
-    column("UNTIL", |it, at| time_cell(&it["end"], at)),
-    column("ID", |it, _| field(it, "id")),
+const COLUMNS: [Column<Override>; 4] = [
+    shrinking("USER", |it, _| Cell::new(it.user.name())),
+    column("FROM", |it, at| Cell::new(at.show(&it.start))),
+    column("UNTIL", |it, at| Cell::new(at.show(&it.end))),
+    column("ID", |it, _| Cell::new(&it.id)),
 ];
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -144,8 +147,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let schedule = crate::loose::find(&client, Kind::Schedule, &args.schedule).await?;
-    let user = crate::loose::find(&client, Kind::User, &args.user).await?;
+    let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
+    let user = lookup::find_as::<User>(&client, Kind::User, &args.user).await?;
     let clock = args.clock.clock(&schedule, now)?;
     let start = clock.parse_start(&args.start)?;
     let end = match (&args.end, args.length) {
@@ -156,59 +159,65 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         let message = "the override would end before it begins";
         return Err(CliError::usage(message, "give a later --end, or --for how long").into());
     }
-    let (who, name) = (escape(text(&user["name"])), escape(text(&schedule["name"])));
+    let (who, name) = (escape(&user.name), escape(&schedule.name));
     let shift = |start: Timestamp, end: Timestamp| format!("in {name} {}", clock.format_span(start, end));
-    let user = crate::loose::reference(Kind::User, user["id"].clone());
-    let cover = json!({"start": start.to_iso(), "end": end.to_iso(), "user": user});
+    let cover = new_override(&user, start, end);
     if let Some(exit) =
         args.dry.report(session, "override", &cover, &format!("put {who} on call {}", shift(start, end)))?
     {
         return Ok(exit);
     }
-    let body = json!({ "override": cover });
-    let path = format!("/schedules/{}/overrides", text(&schedule["id"]));
-    let made = incidents::submit(&client, Method::POST, &path, body, "override").await?;
+    let body = json!(OverridesCreate { one: Some(cover), many: None });
+    let path = format!("/schedules/{}/overrides", &schedule.head.id);
+    let made = client.submit::<Override>(Method::POST, &path, body).await?;
     // The server may have changed the times: a start in the past becomes now.
-    let time = |name: &str, typed: Timestamp| Timestamp::parse(text(&made[name])).unwrap_or(typed);
-    let shift = shift(time("start", start), time("end", end));
+    let shift =
+        shift(Timestamp::parse(&made.start).unwrap_or(start), Timestamp::parse(&made.end).unwrap_or(end));
     session.out.object("override", &made, |_| format!("{who} is on call {shift}"), now)?;
     Ok(Exit::Ok)
+}
+
+fn new_override(user: &User, start: Timestamp, end: Timestamp) -> OverrideCreate {
+    OverrideCreate {
+        start: start.to_iso(),
+        end: end.to_iso(),
+        user: ReferenceInput::new(Kind::User, &user.head.id),
+    }
 }
 
 async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let schedule = crate::loose::find(&client, Kind::Schedule, &args.schedule).await?;
+    let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
     let clock = args.clock.clock(&schedule, now)?;
     let since = clock.parse(&args.since, Direction::Near)?;
     let until = match &args.until {
         Some(typed) => clock.parse_end(typed, since)?,
         None => since.plus(DEFAULT_RANGE),
     };
-    let request = Request::get(format!("/schedules/{}/overrides", text(&schedule["id"])))
+    let request = Request::get(format!("/schedules/{}/overrides", &schedule.head.id))
         .with("since", since.to_iso())
         .with("until", until.to_iso())
         .with("overflow", "true")
         .with("time_zone", "UTC");
-    let overrides = client.fetch(&request, "overrides").await?;
-    session.list("override", overrides.as_array().map_or(&[], Vec::as_slice), &COLUMNS, "no overrides")
+    session.list("override", &client.many::<Override>(&request).await?, &COLUMNS, "no overrides")
 }
 
 async fn delete(session: &mut Session, args: Delete) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let schedule = crate::loose::find(&client, Kind::Schedule, &args.schedule).await?;
+    let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
     let gone = json!({"id": args.id, "type": "override"});
-    let what = format!("delete the override {} of {}", escape(&args.id), escape(text(&schedule["name"])));
+    let what = format!("delete the override {} of {}", escape(&args.id), escape(&schedule.name));
     if let Some(exit) = args.dry.report(session, "override", &gone, &what)? {
         return Ok(exit);
     }
-    let path = format!("/schedules/{}/overrides/{}", text(&schedule["id"]), args.id);
+    let path = format!("/schedules/{}/overrides/{}", &schedule.head.id, args.id);
     let request = Request::command(Method::DELETE, path, json!({})).with_key(session.fresh_key());
     let answer = client.send(&request).await?;
     let ended = answer.status == 200;
-    let of_server = if ended { answer.json::<Value>()?["override"].take() } else { Value::Null };
-    let gone = if of_server.is_null() { gone } else { of_server };
+    let gone =
+        answer.field("override").ok().filter(|shortened| ended && !shortened.is_null()).unwrap_or(gone);
     let said =
         |_: &TimeFormat| if ended { "the override ends now" } else { "the override is deleted" }.to_owned();
     session.out.object("override", &gone, said, now)?;

@@ -1,17 +1,18 @@
 //! `pd policy`: escalation policies, level by level.
 
+use std::ops::Deref;
 use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_import::layers::length;
 use pd_wire::configuration::{Configuration, Level, Policy, Target};
-use serde_json::Value;
+use pd_wire::rest::escalation_policy::{EscalationPolicy, TargetLink};
 
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::loose::{field, head, items, labelled, names, text};
-use crate::object::{Deletion, Name, NamePart, Object, takes};
+use crate::incidents::view::{labelled, names};
+use crate::object::{Deletion, Name, NamePart, Object, head, takes};
 use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking, wide};
 use crate::references::UsedBy;
 use crate::session::Session;
@@ -82,16 +83,16 @@ enum Command {
     Delete(Deletion),
 }
 
-const COLUMNS: [Column; 6] = [
-    shrinking("NAME", |it, _| field(it, "name")),
-    column("LEVELS", |it, _| Cell::new(items(&it["escalation_rules"]).count().to_string())),
-    shrinking("SERVICES", |it, _| Cell::new(names(&it["services"]))),
-    column("ID", |it, _| field(it, "id")),
-    wide("TEAMS", |it, _| Cell::new(names(&it["teams"]))),
-    wide("DESCRIPTION", |it, _| field(it, "description")),
+const COLUMNS: [Column<EscalationPolicy>; 6] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    column("LEVELS", |it, _| Cell::new(it.escalation_rules.len().to_string())),
+    shrinking("SERVICES", |it, _| Cell::new(names(it.services.iter().map(Deref::deref)))),
+    column("ID", |it, _| Cell::new(&it.head.id)),
+    wide("TEAMS", |it, _| Cell::new(names(&it.teams))),
+    wide("DESCRIPTION", |it, _| Cell::optional(&it.description)),
 ];
 
-const POLICIES: Object =
+const POLICIES: Object<EscalationPolicy> =
     Object { describe, used_by: Some(UsedBy::Services), ..Object::new(Kind::Policy, &COLUMNS) };
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -103,32 +104,32 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
 }
 
-fn describe(policy: &Value, _: &TimeFormat) -> String {
+fn describe(policy: &EscalationPolicy, _: &TimeFormat) -> String {
     let about = [
-        escape(text(&policy["description"])),
-        labelled("services", &policy["services"]),
-        labelled("teams", &policy["teams"]),
+        escape(policy.description.as_deref().unwrap_or_default()),
+        labelled("services", policy.services.iter().map(Deref::deref)),
+        labelled("teams", &policy.teams),
     ];
-    let mut told = head(policy, about);
-    for (n, rule) in items(&policy["escalation_rules"]).enumerate() {
-        let targets: Vec<String> = items(&rule["targets"]).map(target_name).collect();
-        let minutes = rule["escalation_delay_in_minutes"].as_u64().unwrap_or_default();
+    let mut told = head(&policy.head.id, &policy.name, None, about);
+    for (n, rule) in policy.escalation_rules.iter().enumerate() {
+        let targets: Vec<String> = rule.targets.iter().map(target_name).collect();
+        let minutes = rule.escalation_delay_in_minutes;
         told += &format!("  level {}  {}, then after {minutes} min the next\n", n + 1, targets.join(", "));
-        if rule["channels"].is_array() {
-            told += &format!("           posts in {}\n", escape(&names(&rule["channels"])));
+        if !rule.channels.is_empty() {
+            told += &format!("           posts in {}\n", escape(&names(&rule.channels)));
         }
     }
-    match policy["num_loops"].as_u64() {
-        Some(0) | None => told,
-        Some(1) => told + "  repeated once\n",
-        Some(loops) => told + &format!("  repeated {loops} times\n"),
+    match policy.num_loops {
+        0 => told,
+        1 => told + "  repeated once\n",
+        loops => told + &format!("  repeated {loops} times\n"),
     }
 }
 
 /// `schedule primary`, `ann`
-fn target_name(target: &Value) -> String {
-    let name = escape(target["summary"].as_str().unwrap_or_else(|| text(&target["id"])));
-    if text(&target["type"]).starts_with("schedule") { format!("schedule {name}") } else { name }
+fn target_name(target: &TargetLink) -> String {
+    let name = escape(target.summary.as_ref().unwrap_or(&target.id));
+    if target.kind.starts_with("schedule") { format!("schedule {name}") } else { name }
 }
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
@@ -139,10 +140,10 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     for names in &args.levels {
         let mut level = Level { delay: length(args.wait.as_secs()), ..Level::default() };
         for name in names.split(',') {
-            let (kind, it) = crate::loose::find_target(&client, name).await?;
+            let (kind, it) = lookup::find_target(&client, name).await?;
             level.targets.push(Target {
-                user: it["email"].as_str().map(str::to_owned),
-                schedule: (kind == Kind::Schedule).then(|| text(&it["name"]).to_owned()),
+                user: it.email.clone(),
+                schedule: it.name.clone().filter(|_| kind == Kind::Schedule),
             });
         }
         policy.levels.push(level);

@@ -8,15 +8,15 @@ use jiff::ToSpan as _;
 use jiff::civil::Date;
 use pd_base::kind::Kind;
 use pd_base::zone::Zone;
-use pd_client::{Client, Request, Timeouts, incidents};
+use pd_client::{Client, Request, Timeouts, Typed};
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::report::Report;
+use pd_wire::rest::report::{NoiseRow, PersonRow, Rating, Report, ServiceRow, WorkingTimes};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::error::{CliError, Exit};
 use crate::input::file_or_stdin;
 use crate::lookup;
-use crate::loose::field;
 use crate::output::{Cell, Column, column, escape, shrinking};
 use crate::session::{Session, find_incident};
 use crate::time_args::{self, Direction, ZoneArgs};
@@ -103,102 +103,93 @@ pub(crate) struct Period {
     zone: ZoneArgs,
 }
 
-const PEOPLE: [Column; 10] = [
-    column("MONTH", |it, _| field(it, "month")),
-    shrinking("USER", |it, _| field(it, "user")),
-    column("HOURS", |it, _| figure(it, "hours")),
-    column("NIGHT", |it, _| figure(it, "night_hours")),
-    column("WEEKEND", |it, _| figure(it, "weekend_hours")),
-    column("HOLIDAY", |it, _| figure(it, "holiday_hours")),
-    column("PAGES", |it, _| figure(it, "pages")),
-    column("AT NIGHT", |it, _| figure(it, "night_pages")),
-    column("ON WEEKENDS", |it, _| figure(it, "weekend_pages")),
-    column("ON HOLIDAYS", |it, _| figure(it, "holiday_pages")),
+const PEOPLE: [Column<PersonRow>; 10] = [
+    column("MONTH", |it, _| Cell::new(&it.month)),
+    shrinking("USER", |it, _| Cell::new(&it.user)),
+    column("HOURS", |it, _| figure(it.hours)),
+    column("NIGHT", |it, _| figure(it.night_hours)),
+    column("WEEKEND", |it, _| figure(it.weekend_hours)),
+    column("HOLIDAY", |it, _| figure(it.holiday_hours)),
+    column("PAGES", |it, _| figure(it.pages)),
+    column("AT NIGHT", |it, _| figure(it.night_pages)),
+    column("ON WEEKENDS", |it, _| figure(it.weekend_pages)),
+    column("ON HOLIDAYS", |it, _| figure(it.holiday_pages)),
 ];
 
-const SERVICES: [Column; 8] = [
-    shrinking("SERVICE", |it, _| field(it, "service")),
-    column("INCIDENTS", |it, _| figure(it, "incidents")),
-    column("PAGES", |it, _| figure(it, "pages")),
-    column("ACKED", |it, _| figure(it, "acknowledged")),
-    column("ACK MEDIAN", |it, _| time(it, "median_seconds_to_acknowledge")),
-    column("ACK P90", |it, _| time(it, "p90_seconds_to_acknowledge")),
-    column("RESOLVE MEDIAN", |it, _| time(it, "median_seconds_to_resolve")),
-    column("RESOLVE P90", |it, _| time(it, "p90_seconds_to_resolve")),
+const SERVICES: [Column<ServiceRow>; 8] = [
+    shrinking("SERVICE", |it, _| Cell::new(&it.service)),
+    column("INCIDENTS", |it, _| figure(it.incidents)),
+    column("PAGES", |it, _| figure(it.pages)),
+    column("ACKED", |it, _| figure(it.acknowledged)),
+    column("ACK MEDIAN", |it, _| time(it.median_seconds_to_acknowledge)),
+    column("ACK P90", |it, _| time(it.p90_seconds_to_acknowledge)),
+    column("RESOLVE MEDIAN", |it, _| time(it.median_seconds_to_resolve)),
+    column("RESOLVE P90", |it, _| time(it.p90_seconds_to_resolve)),
 ];
 
-const NOISE: [Column; 8] = [
-    shrinking("ALERT", |it, _| field(it, "alert")),
-    shrinking("SERVICE", |it, _| field(it, "service")),
-    column("INCIDENTS", |it, _| figure(it, "incidents")),
-    column("PAGES", |it, _| figure(it, "pages")),
-    column("AGAIN", |it, _| figure(it, "fired_again")),
-    column("NO STEP", |it, _| figure(it, "without_step")),
-    column("WORTH IT", |it, _| figure(it, "worth_it")),
-    column("NOT WORTH IT", |it, _| figure(it, "not_worth_it")),
+const NOISE: [Column<NoiseRow>; 8] = [
+    shrinking("ALERT", |it, _| Cell::new(&it.alert)),
+    shrinking("SERVICE", |it, _| Cell::new(&it.service)),
+    column("INCIDENTS", |it, _| figure(it.incidents)),
+    column("PAGES", |it, _| figure(it.pages)),
+    column("AGAIN", |it, _| figure(it.fired_again)),
+    column("NO STEP", |it, _| figure(it.without_step)),
+    column("WORTH IT", |it, _| figure(it.worth_it)),
+    column("NOT WORTH IT", |it, _| figure(it.not_worth_it)),
 ];
 
-pub(crate) fn figure(row: &Value, name: &str) -> Cell {
-    Cell::new(row[name].to_string())
+/// A number as JSON writes it: hours keep their `.0`.
+pub(crate) fn figure(number: impl Into<Value>) -> Cell {
+    Cell::new(number.into().to_string())
 }
 
 /// `1:05:09`, which spreadsheets can count with.
-fn time(row: &Value, name: &str) -> Cell {
-    Cell::new(
-        row[name]
-            .as_u64()
-            .map(|it| format!("{}:{:02}:{:02}", it / 3600, it / 60 % 60, it % 60))
-            .unwrap_or_default(),
-    )
+fn time(seconds: Option<u64>) -> Cell {
+    Cell::optional(&seconds.map(|it| format!("{}:{:02}:{:02}", it / 3600, it / 60 % 60, it % 60)))
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let (of, request, columns): (_, _, &[Column]) = match args.command {
-        Command::Services(of) => (of, Request::get("/reports/services"), &SERVICES),
-        Command::Noise(of) => (of, Request::get("/reports/noise"), &NOISE),
+    match args.command {
+        Command::Services(of) => {
+            of.print(session, &client, Request::get("/reports/services"), &SERVICES).await
+        }
+        Command::Noise(of) => of.print(session, &client, Request::get("/reports/noise"), &NOISE).await,
         Command::People(People { mut of, schedule, night, holidays }) => {
             let read =
                 |it: String| if it.parse::<Date>().is_ok() { Ok(it) } else { file_or_stdin(Path::new(&it)) };
-            let holidays: Vec<_> = holidays.into_iter().map(read).collect::<Result<_, _>>()?;
-            let request = Request::command(
-                Method::POST,
-                "/reports/people",
-                json!({"night": time_args::hours(&night)?, "holidays": holidays}),
-            );
+            let holidays = holidays.into_iter().map(read).collect::<Result<_, _>>()?;
+            let times = WorkingTimes { night: Some(time_args::hours(&night)?), holidays };
+            let request = Request::command(Method::POST, "/reports/people", json!(times));
             if of.period.since.is_none() && of.period.until.is_none() {
                 of.period.month.get_or_insert_with(|| "this".to_owned());
             }
-            (of, with_ids(&client, request, Kind::Schedule, &schedule).await?, &PEOPLE)
+            let request = with_ids(&client, request, Kind::Schedule, &schedule).await?;
+            of.print(session, &client, request, &PEOPLE).await
         }
         Command::Rate { incident, worth_it } => {
             let (incident, now) = (find_incident(&client, incident).await?, session.now());
             let path = format!("/incidents/{}/rating", incident.head.id);
-            let rating = incidents::submit(
-                &client,
-                Method::PUT,
-                &path,
-                json!({"rating": {"worth_it": worth_it}}),
-                "rating",
-            )
-            .await?;
-            let said = format!(
-                "#{} was {}worth a page",
-                incident.incident_number,
-                if worth_it { "" } else { "not " }
-            );
+            let rating = client.submit::<Rating>(Method::PUT, &path, json!(One(Rating { worth_it }))).await?;
+            let not = if worth_it { "" } else { "not " };
+            let said = format!("#{} was {not}worth a page", incident.incident_number);
             session.out.object("rating", &rating, |_| said, now)?;
-            return Ok(Exit::Ok);
+            Ok(Exit::Ok)
         }
-    };
-    print(
-        session,
-        &client,
-        with_ids(&client, request, Kind::Service, &of.service).await?,
-        &of.period,
-        columns,
-    )
-    .await
+    }
+}
+
+impl OfServices {
+    async fn print<Row: DeserializeOwned>(
+        &self,
+        session: &mut Session,
+        client: &Client,
+        request: Request,
+        columns: &[Column<Row>],
+    ) -> anyhow::Result<Exit> {
+        let request = with_ids(client, request, Kind::Service, &self.service).await?;
+        print(session, client, request, &self.period, columns).await
+    }
 }
 
 pub(crate) async fn with_ids(
@@ -214,12 +205,12 @@ pub(crate) async fn with_ids(
         .fold(request, |request, id| request.with(&parameter, id)))
 }
 
-pub(crate) async fn print(
+pub(crate) async fn print<Row: DeserializeOwned>(
     session: &mut Session,
     client: &Client,
     mut request: Request,
     period: &Period,
-    columns: &[Column],
+    columns: &[Column<Row>],
 ) -> anyhow::Result<Exit> {
     session.out.check_columns(columns)?;
     let clock = period.zone.clock(session.now())?;
@@ -237,7 +228,8 @@ pub(crate) async fn print(
     }
     let One::<Report<Value>>(report) =
         client.with_timeouts(TIMEOUTS).send(&request.with("time_zone", clock.zone_name()?)).await?.json()?;
-    session.list("row", &report.rows, columns, "nothing found in that time")?;
+    let rows: Vec<Typed<Row>> = report.rows.into_iter().map(Typed::read).collect::<Result<_, _>>()?;
+    session.list("row", &rows, columns, "nothing found in that time")?;
     report.notes.iter().for_each(|note| session.out.note(&escape(note)));
     Ok(Exit::Ok)
 }

@@ -11,11 +11,12 @@ use pd_client::Request;
 use pd_client::names::shorten;
 use pd_tui::model::oncall_data::Shift;
 use pd_tui::model::read::Reference;
-use serde_json::Value;
+use pd_wire::rest::schedule::{AbsentLayer, Entry, Schedule, Subschedule};
 
 use super::gantt::{Frame, Row, draw};
 use crate::error::Exit;
-use crate::loose::{field, items, names, text};
+use crate::incidents::view::names;
+use crate::lookup;
 use crate::object::{Deletion, NamePart, Object, takes};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking};
 use crate::references::UsedBy;
@@ -93,14 +94,15 @@ enum Command {
     Delete(Deletion),
 }
 
-const COLUMNS: [Column; 4] = [
-    shrinking("NAME", |it, _| field(it, "name")),
-    column("ZONE", |it, _| field(it, "time_zone")),
-    shrinking("USERS", |it, _| Cell::new(names(&it["users"]))),
-    column("ID", |it, _| field(it, "id")),
+const COLUMNS: [Column<Schedule>; 4] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    column("ZONE", |it, _| Cell::new(&it.time_zone)),
+    shrinking("USERS", |it, _| Cell::new(names(&it.users))),
+    column("ID", |it, _| Cell::new(&it.head.id)),
 ];
 
-const SCHEDULES: Object = Object { used_by: Some(UsedBy::Policies), ..Object::new(Kind::Schedule, &COLUMNS) };
+const SCHEDULES: Object<Schedule> =
+    Object { used_by: Some(UsedBy::Policies), ..Object::new(Kind::Schedule, &COLUMNS) };
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
@@ -115,16 +117,16 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 async fn show(session: &mut Session, args: Show) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let now = session.now();
-    let known = crate::loose::find(&client, Kind::Schedule, &args.schedule).await?;
-    let clock = WallClock::of(Some(&args.zone), Some(text(&known["time_zone"])), now)?;
+    let known = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
+    let clock = WallClock::of(Some(&args.zone), Some(&known.time_zone), now)?;
     let from = clock.parse(args.since.as_deref().unwrap_or("today"), Direction::Near)?;
     let zone = clock.zone;
     let until = from.plus(Duration::from_secs(u64::from(args.days) * 86_400));
-    let request = Request::get(format!("/schedules/{}", text(&known["id"])))
+    let request = Request::get(format!("/schedules/{}", &known.head.id))
         .with("since", from.to_iso())
         .with("until", until.to_iso())
         .with("time_zone", "UTC");
-    let schedule = client.fetch(&request, "schedule").await?;
+    let schedule = client.one::<Schedule>(&request).await?;
     let width = args.width.map_or_else(|| session.out.width(), usize::from);
     let chart = |moment: &TimeFormat| {
         let frame = Frame { from, until, now, zone, width };
@@ -138,46 +140,47 @@ async fn show(session: &mut Session, args: Show) -> anyhow::Result<Exit> {
 }
 
 /// The rows from the highest to the lowest, then the final schedule.
-fn rows(schedule: &Value) -> Vec<Row> {
-    let row = |label: &str, part: &Value, is_final: bool| Row {
+fn rows(schedule: &Schedule) -> Vec<Row> {
+    let row = |label: &str, entries: &[Entry], is_final: bool| Row {
         label: label.to_owned(),
-        shifts: items(&part["rendered_schedule_entries"]).filter_map(shift).collect(),
+        shifts: entries.iter().filter_map(shift).collect(),
         is_final,
     };
-    let overrides = row("Overrides", &schedule["overrides_subschedule"], false);
-    let layers = items(&schedule["schedule_layers"]).map(|layer| row(text(&layer["name"]), layer, false));
-    let last = row("Final", &schedule["final_schedule"], true);
+    let overrides = row("Overrides", entries(schedule.overrides_subschedule.as_ref()), false);
+    let layers = schedule.schedule_layers.iter().flatten();
+    let layers = layers.map(|layer| row(&layer.name, &layer.rendered_schedule_entries, false));
+    let last = row("Final", entries(schedule.final_schedule.as_ref()), true);
     std::iter::once(overrides).chain(layers).chain([last]).collect()
 }
 
-fn shift(entry: &Value) -> Option<Shift> {
-    let start = Timestamp::parse(text(&entry["start"]))?;
-    let end = entry["end"].as_str().and_then(Timestamp::parse).unwrap_or(Timestamp::MAX);
-    let user =
-        Reference { id: escape(text(&entry["user"]["id"])), name: escape(text(&entry["user"]["summary"])) };
+fn entries(part: Option<&Subschedule>) -> &[Entry] {
+    part.map_or(&[], |part| &part.rendered_schedule_entries)
+}
+
+fn shift(entry: &Entry) -> Option<Shift> {
+    let start = Timestamp::parse(&entry.start)?;
+    let end = entry.end.as_deref().and_then(Timestamp::parse).unwrap_or(Timestamp::MAX);
+    let user = Reference { id: escape(&entry.user.id), name: escape(entry.user.name()) };
     Some(Shift { start, end, user })
 }
 
-fn describe(schedule: &Value, frame: &Frame) -> String {
+fn describe(schedule: &Schedule, frame: &Frame) -> String {
     let bold = anstyle::Style::new().bold();
     let zone = frame.zone.iana_name().unwrap_or("local time");
-    let covered = schedule["final_schedule"]["rendered_coverage_percentage"].as_f64().unwrap_or_default();
-    let mut out = format!(
-        "{bold}{}{bold:#}, {covered} % covered, times in {zone}\n\n",
-        escape(text(&schedule["name"]))
-    );
+    let last = schedule.final_schedule.as_ref();
+    let covered = last.and_then(|it| it.rendered_coverage_percentage).unwrap_or_default();
+    let mut out =
+        format!("{bold}{}{bold:#}, {covered} % covered, times in {zone}\n\n", escape(&schedule.name));
     out += &draw(&rows(schedule), frame);
     out += "\n";
     if let Some(now) = describe_current(schedule, frame) {
         out += &now;
     }
-    let last = &schedule["final_schedule"];
-    let gaps = items(&last["gaps"]).map(|gap| {
-        let at = |end: &str| format_time(text(&gap[end]), &frame.zone);
-        format!("{} from {} to {}", Tone::Bad.paint("nobody"), at("start"), at("end"))
-    });
-    let absent = items(&last["absent_layers"])
-        .map(|layer| describe_absence(layer, |iso| format_time(iso, &frame.zone)));
+    let at = |iso: &str| format_time(iso, &frame.zone);
+    let gaps = last.iter().flat_map(|it| &it.gaps);
+    let gaps =
+        gaps.map(|gap| format!("{} from {} to {}", Tone::Bad.paint("nobody"), at(&gap.start), at(&gap.end)));
+    let absent = last.iter().flat_map(|it| &it.absent_layers).map(|layer| describe_absence(layer, at));
     let gaps = shorten(gaps, GAPS_MAX, "more gaps");
     for line in gaps.into_iter().chain(shorten(absent, GAPS_MAX, "more such times")) {
         out += &format!("{line}\n");
@@ -186,18 +189,18 @@ fn describe(schedule: &Value, frame: &Frame) -> String {
 }
 
 /// Says when all users of a layer are absent, and who replaces them.
-pub(crate) fn describe_absence(layer: &Value, told: impl Fn(&str) -> String) -> String {
-    let of = text(&layer["schedule"]["summary"]);
-    let of = if of.is_empty() { String::new() } else { format!(" of {}", escape(of)) };
-    let (start, end) = (told(text(&layer["start"])), told(text(&layer["end"])));
-    let who = escape(text(&layer["stands_in"]["summary"]));
-    let then = if layer["although_absent"].as_bool().unwrap_or_default() {
+pub(crate) fn describe_absence(layer: &AbsentLayer, told: impl Fn(&str) -> String) -> String {
+    let of = names(&layer.schedule);
+    let of = if of.is_empty() { String::new() } else { format!(" of {}", escape(&of)) };
+    let (start, end) = (told(&layer.start), told(&layer.end));
+    let who = escape(layer.stands_in.name());
+    let then = if layer.although_absent {
         format!("{who} stays on call all the same, as nobody else is left")
     } else {
         format!("{who} stands in")
     };
     let everybody = Tone::Warning.paint("everybody is absent");
-    format!("{everybody} in {}{of} from {start} to {end}: {then}", escape(text(&layer["layer"])))
+    format!("{everybody} in {}{of} from {start} to {end}: {then}", escape(&layer.layer))
 }
 
 fn format_time(iso: &str, zone: &TimeZone) -> String {
@@ -205,9 +208,8 @@ fn format_time(iso: &str, zone: &TimeZone) -> String {
 }
 
 /// Who is on call now, and who is next.
-fn describe_current(schedule: &Value, frame: &Frame) -> Option<String> {
-    let shifts: Vec<Shift> =
-        items(&schedule["final_schedule"]["rendered_schedule_entries"]).filter_map(shift).collect();
+fn describe_current(schedule: &Schedule, frame: &Frame) -> Option<String> {
+    let shifts: Vec<Shift> = entries(schedule.final_schedule.as_ref()).iter().filter_map(shift).collect();
     let index = shifts.iter().position(|shift| shift.start <= frame.now && frame.now < shift.end)?;
     let now = &shifts[index];
     let until = if now.end >= frame.until {
@@ -221,22 +223,23 @@ fn describe_current(schedule: &Value, frame: &Frame) -> Option<String> {
 }
 
 /// Each shift on a line: the row, start, end, who.
-fn shift_lines(schedule: &Value, moment: &TimeFormat) -> String {
+fn shift_lines(schedule: &Schedule, moment: &TimeFormat) -> String {
     let mut out = String::new();
-    let mut part = |name: &str, part: &Value| {
-        for entry in items(&part["rendered_schedule_entries"]) {
-            let (start, end) = (moment.show(text(&entry["start"])), moment.show(text(&entry["end"])));
-            let who = escape(text(&entry["user"]["summary"]));
+    let mut part = |name: &str, entries: &[Entry]| {
+        for entry in entries {
+            let (start, end) =
+                (moment.show(&entry.start), moment.show(entry.end.as_deref().unwrap_or_default()));
+            let who = escape(entry.user.name());
             out += &format!("{}\t{start}\t{end}\t{who}\n", escape(name));
         }
     };
-    part("overrides", &schedule["overrides_subschedule"]);
-    for layer in items(&schedule["schedule_layers"]) {
-        part(&format!("layer {}", text(&layer["name"])), layer);
+    part("overrides", entries(schedule.overrides_subschedule.as_ref()));
+    for layer in schedule.schedule_layers.iter().flatten() {
+        part(&format!("layer {}", layer.name), &layer.rendered_schedule_entries);
     }
-    part("final", &schedule["final_schedule"]);
-    for gap in items(&schedule["final_schedule"]["gaps"]) {
-        let (start, end) = (moment.show(text(&gap["start"])), moment.show(text(&gap["end"])));
+    part("final", entries(schedule.final_schedule.as_ref()));
+    for gap in schedule.final_schedule.iter().flat_map(|it| &it.gaps) {
+        let (start, end) = (moment.show(&gap.start), moment.show(&gap.end));
         out += &format!("final\t{start}\t{end}\t\n");
     }
     out

@@ -1,17 +1,16 @@
 //! `pd team`: teams and their members.
 
 use pd_base::kind::Kind;
-use pd_client::{Request, pages};
-use pd_wire::configuration::{Configuration, Member, Team};
-use serde_json::{Value, json};
+use pd_client::{Request, Typed};
+use pd_wire::configuration::{self as file, Configuration};
+use pd_wire::rest::team::{Member, Team};
 
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::lookup;
-use crate::loose::{field, head, items, text};
-use crate::object::{Name, NamePart, Object, takes};
-use crate::output::{Column, column, escape, shrinking, wide};
+use crate::object::{Name, NamePart, Object, head, takes, with_field};
+use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
 
 /// Manage teams and their members
@@ -52,13 +51,13 @@ enum Command {
     Show(Name),
 }
 
-const COLUMNS: [Column; 3] = [
-    shrinking("NAME", |it, _| field(it, "name")),
-    column("ID", |it, _| field(it, "id")),
-    wide("DESCRIPTION", |it, _| field(it, "description")),
+const COLUMNS: [Column<Team>; 3] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    column("ID", |it, _| Cell::new(&it.head.id)),
+    wide("DESCRIPTION", |it, _| Cell::optional(&it.description)),
 ];
 
-const TEAMS: Object = Object::new(Kind::Team, &COLUMNS);
+const TEAMS: Object<Team> = Object::new(Kind::Team, &COLUMNS);
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
@@ -77,27 +76,26 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::List(args) => TEAMS.list(session, args).await,
         Command::Show(args) => {
             let client = session.client().await?;
-            let mut team = crate::loose::find(&client, Kind::Team, &args.name).await?;
-            let members = Request::get(format!("/teams/{}/members", text(&team["id"])));
-            team["members"] = json!(pages::all(&client, &members, "members").await?);
-            TEAMS.print(session, &team, |_| describe(&team))
+            let team = lookup::find_as::<Team>(&client, Kind::Team, &args.name).await?;
+            let members = Request::get(format!("/teams/{}/members", &team.head.id));
+            let members = client.all::<Member>(&members).await?;
+            TEAMS.print(session, &with_field(&team, "members", &members), |_| describe(&team, &members))
         }
     }
 }
 
-fn describe(team: &Value) -> String {
-    let mut told = head(team, [escape(text(&team["description"]))]);
-    for member in items(&team["members"]) {
-        let (who, role) = (text(&member["user"]["summary"]), text(&member["role"]));
-        told += &format!("  {}, {}\n", escape(who), escape(role));
+fn describe(team: &Team, members: &[Typed<Member>]) -> String {
+    let mut told = head(&team.head.id, &team.name, None, team.description.as_deref().map(escape));
+    for member in members {
+        told += &format!("  {}, {}\n", escape(member.user.name()), escape(&member.role));
     }
     told
 }
 
-pub(crate) fn new_team(name: String, emails: Vec<String>) -> Team {
-    Team {
+pub(crate) fn new_team(name: String, emails: Vec<String>) -> file::Team {
+    file::Team {
         name,
-        members: Some(emails.into_iter().map(|user| Member { user, role: None }).collect()),
-        ..Team::default()
+        members: Some(emails.into_iter().map(|user| file::Member { user, role: None }).collect()),
+        ..file::Team::default()
     }
 }

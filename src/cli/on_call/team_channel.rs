@@ -2,16 +2,17 @@
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Request, incidents};
-use serde_json::{Value, json};
+use pd_client::Request;
+use pd_wire::rest::team_channel::TeamChannel;
+use serde_json::json;
 
 use super::user::contact::{POLL_INTERVAL, RESULT_TIMEOUT, has_news};
 use super::user::describe_health;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
+use crate::incidents::view::{labelled, names};
 use crate::lookup;
-use crate::loose::{field, head, labelled, names, text};
-use crate::object::{Name, NamePart, Object, Removal, takes};
+use crate::object::{Name, NamePart, Object, Removal, head, takes};
 use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking};
 use crate::session::Session;
 
@@ -71,21 +72,25 @@ enum Command {
     Delete(Removal),
 }
 
-const COLUMNS: [Column; 6] = [
-    shrinking("NAME", |it, _| field(it, "name")),
-    column("TYPE", |it, _| field(it, "channel")),
-    shrinking("ADDRESS", |it, _| field(it, "address")),
-    shrinking("POLICIES", |it, _| Cell::new(names(&it["escalation_policies"]))),
-    column("LAST POST", |it, _| field(it, "last_result")),
-    column("ID", |it, _| field(it, "id")),
+const COLUMNS: [Column<TeamChannel>; 6] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    column("TYPE", |it, _| Cell::new(&it.channel)),
+    shrinking("ADDRESS", |it, _| Cell::new(&it.address)),
+    shrinking("POLICIES", |it, _| Cell::new(names(&it.escalation_policies))),
+    column("LAST POST", |it, _| Cell::optional(&it.health.last_result)),
+    column("ID", |it, _| Cell::new(&it.head.id)),
 ];
 
-const CHANNELS: Object = Object { describe, ..Object::new(Kind::TeamChannel, &COLUMNS) };
+const CHANNELS: Object<TeamChannel> = Object { describe, ..Object::new(Kind::TeamChannel, &COLUMNS) };
 const SINGULAR: &str = Kind::TeamChannel.names().singular;
 
-fn describe(it: &Value, moment: &TimeFormat) -> String {
-    let address = escape(&format!("{} {}", text(&it["channel"]), text(&it["address"])));
-    head(it, [address, labelled("policies", &it["escalation_policies"]), describe_health(it, moment)])
+fn describe(channel: &TeamChannel, moment: &TimeFormat) -> String {
+    let about = [
+        escape(&format!("{} {}", channel.channel, channel.address)),
+        labelled("policies", &channel.escalation_policies),
+        describe_health(&channel.health, moment),
+    ];
+    head(&channel.head.id, &channel.name, None, about)
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -95,9 +100,9 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Show(args) => CHANNELS.show(session, &args).await,
         Command::Test(args) => test(session, &args).await,
         Command::Delete(args) => {
-            let what = |it: &Value| format!("delete the team channel {}", escape(text(&it["name"])));
+            let what = |it: &TeamChannel| format!("delete the team channel {}", escape(&it.name));
             let Some(gone) = CHANNELS.remove(session, &args, what).await? else { return Ok(Exit::Ok) };
-            CHANNELS.print(session, &gone, |_| format!("deleted {}", escape(text(&gone["name"]))))
+            CHANNELS.print(session, &gone, |_| format!("deleted {}", escape(&gone.name)))
         }
     }
 }
@@ -111,8 +116,7 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     {
         return Ok(exit);
     }
-    let made =
-        incidents::submit(&client, Method::POST, "/team_channels", json!({SINGULAR: new}), SINGULAR).await?;
+    let made = client.submit::<TeamChannel>(Method::POST, "/team_channels", json!({SINGULAR: new})).await?;
     CHANNELS.print(session, &made, |_| {
         format!("created {name}; a level of a policy posts there with `channels = [\"{name}\"]`")
     })
@@ -122,15 +126,14 @@ async fn test(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let path = format!("/team_channels/{}", lookup::id(&client, Kind::TeamChannel, &args.name).await?);
     let before =
-        incidents::submit(&client, Method::POST, &format!("{path}/test_messages"), json!({}), SINGULAR)
-            .await?;
+        client.submit::<TeamChannel>(Method::POST, &format!("{path}/test_messages"), json!({})).await?;
     let began = session.clock().monotonic();
     while session.clock().monotonic().saturating_sub(began) < RESULT_TIMEOUT {
         session.clock().sleep(POLL_INTERVAL).await;
-        let after = client.fetch(&Request::get(path.clone()), SINGULAR).await?;
-        if has_news(&before, &after) {
-            let result = text(&after["last_result"]);
-            let reason = after["last_failure"].as_str().map(|why| format!(": {why}")).unwrap_or_default();
+        let after = client.one::<TeamChannel>(&Request::get(path.clone())).await?;
+        if has_news(&before.health, &after.health) {
+            let result = after.health.last_result.as_deref().unwrap_or_default();
+            let reason = after.health.last_failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
             CHANNELS.print(session, &after, |_| escape(&format!("{result}{reason}")))?;
             return Ok(if result == "sent" { Exit::Ok } else { Exit::Failed });
         }

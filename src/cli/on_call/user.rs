@@ -5,11 +5,14 @@ pub(crate) mod create;
 mod reach;
 
 use pd_base::kind::Kind;
-use serde_json::Value;
+use pd_wire::rest::contact_method::{ContactHealth, ContactMethod};
+use pd_wire::rest::notification_rule::{HandoffRule, HandoffType};
+use pd_wire::rest::reference::Linked;
+use pd_wire::rest::user::User;
 
 use crate::error::Exit;
-use crate::loose::{field, head, items, names, text};
-use crate::object::{Name, NamePart, Object, takes, title};
+use crate::incidents::view::names;
+use crate::object::{Name, NamePart, Object, head, takes, title};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -55,17 +58,17 @@ enum Command {
     Card(contact::Card),
 }
 
-const COLUMNS: [Column; 7] = [
-    shrinking("NAME", |it, _| field(it, "name")),
-    shrinking("EMAIL", |it, _| field(it, "email")),
-    column("ROLE", |it, _| field(it, "role")),
-    column("ID", |it, _| field(it, "id")),
-    wide("ZONE", |it, _| field(it, "time_zone")),
-    wide("TITLE", |it, _| field(it, "job_title")),
-    wide("TEAMS", |it, _| Cell::new(names(&it["teams"]))),
+const COLUMNS: [Column<User>; 7] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    shrinking("EMAIL", |it, _| Cell::new(&it.email)),
+    column("ROLE", |it, _| Cell::new(it.role.as_str())),
+    column("ID", |it, _| Cell::new(&it.head.id)),
+    wide("ZONE", |it, _| Cell::new(&it.time_zone)),
+    wide("TITLE", |it, _| Cell::optional(&it.job_title)),
+    wide("TEAMS", |it, _| Cell::new(names(&it.teams))),
 ];
 
-const USERS: Object = Object {
+const USERS: Object<User> = Object {
     include: &["contact_methods", "notification_rules"],
     describe,
     ..Object::new(Kind::User, &COLUMNS)
@@ -84,76 +87,89 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
 }
 
-fn describe(user: &Value, moment: &TimeFormat) -> String {
-    let shown = |name: &str| escape(text(&user[name]));
-    let mut about = format!("{}, times in {}", shown("role").replace('_', " "), shown("time_zone"));
-    for (label, value) in [("", shown("job_title")), ("teams ", escape(&names(&user["teams"])))] {
+fn describe(user: &User, moment: &TimeFormat) -> String {
+    let mut about = format!("{}, times in {}", user.role.as_str().replace('_', " "), user.time_zone);
+    for (label, value) in [("", user.job_title.clone().unwrap_or_default()), ("teams ", names(&user.teams))] {
         if !value.is_empty() {
             about += &format!(", {label}{value}");
         }
     }
-    let mut told = head(user, [about]);
+    let mut told = head(&user.head.id, &user.name, Some(&user.email), [escape(&about)]);
     told += &format!("{}\n", title("Contact methods"));
-    for method in items(&user["contact_methods"]) {
-        told += &format!("  {}\n", describe_contact_method(method));
-        let health = describe_health(method, moment);
+    for method in &user.contact_methods {
+        told += &format!("  {}\n", describe_linked(method));
+        let health = method.object().map(|it| describe_health(&it.health, moment)).unwrap_or_default();
         if !health.is_empty() {
             told += &format!("    {}\n", Tone::Faint.paint(&health));
         }
     }
     told += &format!("\n{}\n", title("Notification rules"));
-    let lists =
-        ["notification_rules", "status_change_notification_rules", "oncall_handoff_notification_rules"];
-    for rule in lists.iter().flat_map(|list| items(&user[list])) {
-        let id = text(&rule["contact_method"]["id"]);
-        let method = items(&user["contact_methods"]).find(|it| text(&it["id"]) == id);
-        let method = describe_contact_method(method.unwrap_or(&rule["contact_method"]));
-        told += &format!("  {}: {method}\n", escape(&occasion(rule)));
+    let pages = user.notification_rules.iter().filter_map(Linked::object);
+    let pages = pages.map(|rule| {
+        (page_occasion(rule.urgency.as_str(), rule.start_delay_in_minutes), &rule.contact_method)
+    });
+    let changes = user.status_change_notification_rules.iter();
+    let changes =
+        changes.map(|rule| (format!("{} urgency, when {}", rule.urgency, rule.status), &rule.contact_method));
+    let handoffs = user.oncall_handoff_notification_rules.iter();
+    let handoffs = handoffs.map(|rule| (handoff_occasion(rule), &rule.contact_method));
+    for (occasion, method) in pages.chain(changes).chain(handoffs) {
+        let method = user.contact_methods.iter().find(|it| it.id == method.id).unwrap_or(method);
+        told += &format!("  {}: {}\n", escape(&occasion), describe_linked(method));
     }
     told
 }
 
-/// `high urgency, after 5 min`, `60 min before a shift starts`
-fn occasion(rule: &Value) -> String {
-    if let Some(minutes) = rule["notify_advance_in_minutes"].as_u64() {
-        let what = match text(&rule["handoff_type"]) {
-            "oncall" => "starts",
-            "offcall" => "ends",
-            _ => "starts or ends",
-        };
-        let when = if minutes == 0 { "when".to_owned() } else { format!("{minutes} min before") };
-        return format!("{when} a shift {what}");
+/// `high urgency, after 5 min`
+fn page_occasion(urgency: &str, delay_minutes: u64) -> String {
+    match delay_minutes {
+        0 => format!("{urgency} urgency, at once"),
+        minutes => format!("{urgency} urgency, after {minutes} min"),
     }
-    let when = match (rule["status"].as_str(), rule["start_delay_in_minutes"].as_u64()) {
-        (Some(status), _) => format!("when {status}"),
-        (None, None | Some(0)) => "at once".to_owned(),
-        (None, Some(minutes)) => format!("after {minutes} min"),
+}
+
+/// `60 min before a shift starts`
+fn handoff_occasion(rule: &HandoffRule) -> String {
+    let what = match rule.handoff_type.known() {
+        Some(HandoffType::Oncall) => "starts",
+        Some(HandoffType::Offcall) => "ends",
+        Some(HandoffType::Both) | None => "starts or ends",
     };
-    format!("{} urgency, {when}", text(&rule["urgency"]))
+    match rule.notify_advance_in_minutes {
+        0 => format!("when a shift {what}"),
+        minutes => format!("{minutes} min before a shift {what}"),
+    }
 }
 
 /// `last sent 2 min ago; last failed 3 h ago: no balance`
-pub(crate) fn describe_health(method: &Value, moment: &TimeFormat) -> String {
-    let at = |name: &str| method[name].as_str().map(|iso| moment.show(iso));
-    let sent = at("last_sent_at").map(|at| format!("last sent {at}"));
-    let why = method["last_failure"].as_str().map(|why| format!(": {}", escape(why))).unwrap_or_default();
-    let unconfirmed = method["last_result"] == "unconfirmed";
+pub(crate) fn describe_health(health: &ContactHealth, moment: &TimeFormat) -> String {
+    let sent = health.last_sent_at.as_ref().map(|at| format!("last sent {}", moment.show(at)));
+    let why = health.last_failure.as_ref().map(|why| format!(": {}", escape(why))).unwrap_or_default();
+    let unconfirmed = health.last_result.as_deref() == Some("unconfirmed");
     let failed = if unconfirmed { "last unconfirmed" } else { "last failed" };
-    let failed = at("last_failed_at").map(|at| format!("{failed} {at}{why}"));
-    let unverified = method["unverified"] == true;
-    let unverified = unverified.then(|| "not confirmed by a code: `pd user test` sends one".to_owned());
+    let failed = health.last_failed_at.as_ref().map(|at| format!("{failed} {}{why}", moment.show(at)));
+    let unverified =
+        health.unverified.then(|| "not confirmed by a code: `pd user test` sends one".to_owned());
     [sent, failed, unverified].into_iter().flatten().collect::<Vec<_>>().join("; ")
 }
 
+fn describe_linked(method: &Linked<ContactMethod>) -> String {
+    match method {
+        Linked::Object(method) => describe_contact_method(method),
+        Linked::Reference(head) => {
+            describe_contact_method(&ContactMethod { head: head.clone(), ..ContactMethod::default() })
+        }
+    }
+}
+
 /// `email ann@example.org (work)`
-fn describe_contact_method(method: &Value) -> String {
-    let kind = text(&method["type"]).trim_end_matches("_reference").trim_end_matches("_contact_method");
-    let address = method["address"].as_str().unwrap_or_else(|| text(&method["summary"]));
+fn describe_contact_method(method: &ContactMethod) -> String {
+    let kind = method.head.kind.trim_end_matches("_reference").trim_end_matches("_contact_method");
+    let address = if method.address.is_empty() { method.head.name() } else { &method.address };
     // PagerDuty stores the country code apart from the number.
-    let code = method["country_code"].as_u64().filter(|_| !address.starts_with('+'));
+    let code = method.country_code.filter(|_| !address.starts_with('+'));
     let address = code.map_or_else(|| address.to_owned(), |code| format!("+{code} {address}"));
-    let label = method["label"].as_str().filter(|label| !label.is_empty());
-    let label = label.map(|label| format!(" ({})", escape(label))).unwrap_or_default();
-    let off = if method["enabled"] == false { ", no provider is configured" } else { "" };
+    let label = if method.label.is_empty() { String::new() } else { format!(" ({})", escape(&method.label)) };
+    let off = if method.enabled == Some(false) { ", no provider is configured" } else { "" };
     format!("{} {}{label}{off}", escape(&kind.replace('_', " ")), escape(&address))
 }

@@ -80,7 +80,7 @@ impl std::fmt::Display for Cell {
 }
 
 /// A column of a list of `T`.
-pub(crate) struct Column<T = serde_json::Value> {
+pub(crate) struct Column<T> {
     pub(crate) title: &'static str,
     /// Whether only `-o wide` and CSV have it.
     pub(crate) wide: bool,

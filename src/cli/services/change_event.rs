@@ -2,13 +2,14 @@
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Request, events, pages};
+use pd_client::{Request, events};
+use pd_wire::rest::change_event::ChangeEvent;
 use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
+use crate::incidents::view::names;
 use crate::lookup;
-use crate::loose::{field, names, time_cell};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -61,12 +62,12 @@ struct Add {
 }
 
 const KIND: &str = "change_event";
-const COLUMNS: [Column; 5] = [
-    column("WHEN", |it, moment| time_cell(&it["timestamp"], moment)),
-    shrinking("SERVICE", |it, _| Cell::new(names(&it["services"]))),
-    shrinking("SUMMARY", |it, _| field(it, "summary")),
-    shrinking("SOURCE", |it, _| field(it, "source")),
-    wide("LINK", |it, _| field(&it["links"][0], "href")),
+const COLUMNS: [Column<ChangeEvent>; 5] = [
+    column("WHEN", |it, moment| Cell::new(moment.show(&it.timestamp))),
+    shrinking("SERVICE", |it, _| Cell::new(names(&it.services))),
+    shrinking("SUMMARY", |it, _| Cell::new(&it.summary)),
+    shrinking("SOURCE", |it, _| Cell::optional(&it.source)),
+    wide("LINK", |it, _| it.links.first().map(|link| Cell::new(&link.href)).unwrap_or_default()),
 ];
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -79,7 +80,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Some(name) => format!("/services/{}/change_events", lookup::id(&client, Kind::Service, &name).await?),
         None => "/change_events".to_owned(),
     };
-    let found = pages::list(&client, &Request::get(path), "change_events", limit).await?;
+    let found = client.list::<ChangeEvent>(&Request::get(path), limit).await?;
     session.list(KIND, &found.items, &COLUMNS, "no changes")
 }
 

@@ -4,15 +4,18 @@ use std::path::PathBuf;
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::incidents;
-use serde_json::{Value, json};
+use pd_wire::configuration::Configuration;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::forward::{Forward, ForwardSettings};
+use pd_wire::rest::service::Service;
+use serde_json::json;
 
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::input::file_or_stdin;
-use crate::loose::{field, summary, text};
-use crate::object::{NamePart, Object, Removal, takes};
+use crate::lookup;
+use crate::object::{NamePart, Object, Removal, takes, with_field};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -68,28 +71,27 @@ struct Create {
     dry: DryRun,
 }
 
-const COLUMNS: [Column; 9] = [
-    shrinking("NAME", |it, _| field(it, "name")),
-    shrinking("SERVICE", |it, _| summary(&it["service"])),
-    column("TO", |it, _| field(it, "to")),
-    column("SENT", |it, _| Cell::new(it["sent"].to_string())),
-    column("WAITING", |it, _| Cell::new(it["waiting"].to_string())),
-    column("SKIPPED", |it, _| Cell::new(it["skipped"].to_string())),
-    shrinking("PROBLEM", |it, _| field(it, "problem").tone(Tone::Bad)),
-    wide("URL", |it, _| field(it, "url")),
-    wide("ID", |it, _| field(it, "id")),
+const COLUMNS: [Column<Forward>; 9] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
+    shrinking("SERVICE", |it, _| Cell::new(it.service.name())),
+    column("TO", |it, _| Cell::new(&it.to)),
+    column("SENT", |it, _| Cell::new(it.sent.to_string())),
+    column("WAITING", |it, _| Cell::new(it.waiting.to_string())),
+    column("SKIPPED", |it, _| Cell::new(it.skipped.to_string())),
+    shrinking("PROBLEM", |it, _| Cell::optional(&it.problem).tone(Tone::Bad)),
+    wide("URL", |it, _| Cell::new(&it.url)),
+    wide("ID", |it, _| Cell::new(&it.head.id)),
 ];
 
-const FORWARDS: Object = Object::new(Kind::Forward, &COLUMNS);
+const FORWARDS: Object<Forward> = Object::new(Kind::Forward, &COLUMNS);
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         Command::Create(args) => create(session, args).await,
         Command::List(args) => FORWARDS.list(session, args).await,
         Command::Delete(args) => {
-            let what = |it: &Value| {
-                format!("the forward {}; events that wait: {}", escape(text(&it["name"])), it["waiting"])
-            };
+            let what =
+                |it: &Forward| format!("the forward {}; events that wait: {}", escape(&it.name), it.waiting);
             let Some(gone) = FORWARDS.remove(session, &args, |it| format!("delete {}", what(it))).await?
             else {
                 return Ok(Exit::Ok);
@@ -101,18 +103,18 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let (client, key) = (session.client().await?, args.key_file.as_deref().map(file_or_stdin).transpose()?);
-    let service = crate::loose::find(&client, Kind::Service, &args.service).await?;
-    let name = args.name.unwrap_or_else(|| format!("{}-{}", text(&service["name"]), args.to.to_lowercase()));
-    let mut new = json!({"name": name, "service": service["name"], "to": args.to, "url": args.address});
-    if let Some(exit) =
-        args.dry.report(session, "forward", &new, &format!("create the forward {}", escape(&name)))?
-    {
-        apply::print_lines(session, &serde_json::from_value(json!({"forwards": [new]}))?)?;
+    let service = lookup::find_as::<Service>(&client, Kind::Service, &args.service).await?.into_inner().name;
+    let name = args.name.unwrap_or_else(|| format!("{service}-{}", args.to.to_lowercase()));
+    let new = ForwardSettings { name: name.clone(), service, to: args.to, url: args.address, key: None };
+    let what = format!("create the forward {}", escape(&name));
+    // Programs get the URL even if it is null.
+    if let Some(exit) = args.dry.report(session, "forward", &with_field(&new, "url", &new.url), &what)? {
+        apply::print_lines(session, &Configuration { forwards: Some(vec![new]), ..Default::default() })?;
         return Ok(exit);
     }
-    new["key"] = key.into();
-    let made =
-        incidents::submit(&client, Method::POST, "/forwards", json!({"forward": new}), "forward").await?;
+    let made = client
+        .submit::<Forward>(Method::POST, "/forwards", json!(One(ForwardSettings { key, ..new })))
+        .await?;
     FORWARDS.print(session, &made, |_| {
         format!("created {}; `pd forward list` shows what it sends", escape(&name))
     })

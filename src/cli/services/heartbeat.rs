@@ -4,13 +4,16 @@ use std::time::Duration;
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Request, incidents};
-use serde_json::{Map, Value, json};
+use pd_client::Request;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::heartbeat::{Heartbeat, HeartbeatUpdate};
+use pd_wire::rest::reference::ReferenceInput;
+use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
+use crate::incidents::view::time_cell;
 use crate::lookup;
-use crate::loose::{field, summary, text, time_cell};
 use crate::object::{Object, Removal, takes};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
@@ -92,25 +95,23 @@ enum Command {
     Delete(Removal),
 }
 
-const COLUMNS: [Column; 8] = [
-    shrinking("NAME", |it, _| field(it, "name")),
+const COLUMNS: [Column<Heartbeat>; 8] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
     column("STATUS", |it, _| status(it)),
-    column("LAST PING", |it, at| time_cell(&it["last_ping"]["at"], at)),
-    column("DUE", |it, at| time_cell(&it["due_at"], at)),
-    column("SERVICE", |it, _| summary(&it["service"])),
-    wide("PERIOD", |it, _| it["cron"].as_str().map_or_else(|| Cell::new(seconds(&it["period"])), Cell::new)),
-    wide("ID", |it, _| field(it, "id")),
-    Column { shrinks: true, ..wide("URL", |it, _| field(it, "url")) },
+    column("LAST PING", |it, at| {
+        it.last_ping.as_ref().map(|ping| Cell::new(at.show(&ping.at))).unwrap_or_default()
+    }),
+    column("DUE", |it, at| time_cell(&it.due_at, at)),
+    column("SERVICE", |it, _| Cell::new(it.service.name())),
+    wide("PERIOD", |it, _| Cell::new(it.cron.clone().unwrap_or_else(|| format!("{}s", it.period)))),
+    wide("ID", |it, _| Cell::new(&it.head.id)),
+    Column { shrinks: true, ..wide("URL", |it, _| Cell::new(&it.url)) },
 ];
 
-const HEARTBEATS: Object = Object::new(Kind::Heartbeat, &COLUMNS);
+const HEARTBEATS: Object<Heartbeat> = Object::new(Kind::Heartbeat, &COLUMNS);
 
-fn seconds(value: &Value) -> String {
-    value.as_u64().map(|seconds| format!("{seconds}s")).unwrap_or_default()
-}
-
-fn status(heartbeat: &Value) -> Cell {
-    let status = text(&heartbeat["status"]);
+fn status(heartbeat: &Heartbeat) -> Cell {
+    let status = heartbeat.status.as_str();
     let tone = match status {
         "up" => Tone::Good,
         "running" => Tone::Warning,
@@ -132,29 +133,30 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let service = lookup::id(&client, Kind::Service, &args.service).await?;
-    let mut heartbeat = Map::new();
     let what = format!("create the heartbeat {}", escape(&args.name));
-    heartbeat.insert("name".to_owned(), args.name.into());
-    heartbeat.insert("service".to_owned(), crate::loose::reference(Kind::Service, service));
-    if let Some(cron) = args.cron {
-        heartbeat.insert("cron".to_owned(), cron.into());
-        heartbeat.insert("time_zone".to_owned(), args.zone.clock(session.now())?.zone_name()?.into());
-    }
-    for (name, time) in [("period", args.period), ("grace", args.grace), ("max_runtime", args.max_runtime)] {
-        if let Some(time) = time {
-            heartbeat.insert(name.to_owned(), time.as_secs().into());
-        }
-    }
-    let body = json!({ "heartbeat": heartbeat });
-    if let Some(exit) = args.dry.report(session, "heartbeat", &body["heartbeat"], &what)? {
+    let time_zone = match args.cron {
+        Some(_) => Some(args.zone.clock(session.now())?.zone_name()?.to_owned()),
+        None => None,
+    };
+    let new = HeartbeatUpdate {
+        name: Some(args.name),
+        service: Some(ReferenceInput::new(Kind::Service, service)),
+        period: args.period.map(|period| period.as_secs()),
+        grace: args.grace.map(|grace| grace.as_secs()),
+        max_runtime: args.max_runtime.map(|limit| Some(limit.as_secs())),
+        paused: None,
+        cron: args.cron,
+        time_zone,
+    };
+    if let Some(exit) = args.dry.report(session, "heartbeat", &new, &what)? {
         return Ok(exit);
     }
-    let made = incidents::submit(&client, Method::POST, "/heartbeats", body, "heartbeat").await?;
-    HEARTBEATS.print(session, &made, |_| escape(text(&made["url"])))?;
+    let made = client.submit::<Heartbeat>(Method::POST, "/heartbeats", json!(One(new))).await?;
+    HEARTBEATS.print(session, &made, |_| escape(&made.url))?;
     if session.out.is_text() && !session.out.is_quiet() {
         session.out.note(&format!(
             "it starts with its first ping: `pd exec --heartbeat {} -- COMMAND`",
-            escape(text(&made["key"]))
+            escape(&made.key)
         ));
     }
     Ok(Exit::Ok)
@@ -171,14 +173,14 @@ async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
 
 async fn delete(session: &mut Session, args: &Removal) -> anyhow::Result<Exit> {
     // Its open incident is resolved, too.
-    let is_ill = |it: &Value| matches!(text(&it["status"]), "missed" | "failed");
-    let what = |it: &Value| {
+    let is_ill = |it: &Heartbeat| matches!(it.status.as_str(), "missed" | "failed");
+    let what = |it: &Heartbeat| {
         let resolved = if is_ill(it) { ", and resolve its incident" } else { "" };
-        format!("delete the heartbeat {}{resolved}", escape(text(&it["name"])))
+        format!("delete the heartbeat {}{resolved}", escape(&it.name))
     };
     if let Some(gone) = HEARTBEATS.remove(session, args, what).await? {
         let resolved = if is_ill(&gone) { "; its incident is resolved" } else { "" };
-        session.out.note(&format!("deleted {}{resolved}", escape(text(&gone["name"]))));
+        session.out.note(&format!("deleted {}{resolved}", escape(&gone.name)));
     }
     Ok(Exit::Ok)
 }

@@ -6,6 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::Method;
 use pd_client::Request;
 use pd_senders::mail::Collector;
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::integration::IncomingMail;
 use serde_json::json;
 
@@ -56,7 +57,7 @@ async fn send(session: &mut Session, args: Mail) -> anyhow::Result<()> {
     }
     let mail =
         IncomingMail { from: args.sender, to: args.to, message: BASE64_STANDARD.encode(kept.finish()) };
-    let request = Request::command(Method::POST, "/mails", json!({"mail": mail}));
+    let request = Request::command(Method::POST, "/mails", json!(One(mail)));
     session.client_for_events()?.send(&request).await?;
     Ok(())
 }

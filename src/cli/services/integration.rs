@@ -11,15 +11,17 @@ use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
 use pd_base::kind::Kind;
 use pd_client::names::{self, NameMatch};
-use pd_client::{Client, Request, incidents, pages};
-use pd_wire::rest::integration::IntegrationUpdate;
-use serde_json::{Value, json};
+use pd_client::{Client, Request, Typed};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::integration::{Instructions, Integration, IntegrationUpdate};
+use pd_wire::rest::service::Service;
+use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::input::file_or_stdin;
 use crate::lookup;
-use crate::loose::{field, items, summary, text};
+use crate::object::with_field;
 use crate::output::{Cell, Column, column, escape, escape_lines, shrinking, wide};
 use crate::session::Session;
 
@@ -142,13 +144,13 @@ struct Fields {
     dry: DryRun,
 }
 
-const COLUMNS: [Column; 6] = [
-    shrinking("SERVICE", |it, _| summary(&it["service"])),
-    shrinking("NAME", |it, _| field(it, "name")),
+const COLUMNS: [Column<Integration>; 6] = [
+    shrinking("SERVICE", |it, _| Cell::new(it.service.name())),
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
     column("KIND", |it, _| Cell::new(kind_of(it).name())),
-    shrinking("ADDRESS", |it, _| field(it, "integration_email")),
-    column("ID", |it, _| field(it, "id")),
-    wide("KEY", |it, _| field(it, "integration_key")),
+    shrinking("ADDRESS", |it, _| Cell::optional(&it.settings.integration_email)),
+    column("ID", |it, _| Cell::new(&it.head.id)),
+    wide("KEY", |it, _| Cell::new(&it.integration_key)),
 ];
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -166,7 +168,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         }
         Command::Set { named, fields } => {
             let client = session.client().await?;
-            let path = path_of(&find(&client, &named).await?);
+            let path = path_of(&*find(&client, &named).await?);
             save(session, &client, (Method::PUT, &path), fields.read()?, fields.dry).await
         }
         Command::List { service } => {
@@ -203,35 +205,31 @@ fn read_settings(path: &Path) -> anyhow::Result<Settings> {
     Ok(toml::from_str(&file_or_stdin(path)?).map_err(invalid)?)
 }
 
-fn kind_of(it: &Value) -> IntegrationKind {
-    IntegrationKind::of_type(text(&it["type"]))
+fn kind_of(it: &Integration) -> IntegrationKind {
+    IntegrationKind::of_type(&it.head.kind)
 }
 
-fn path_of(it: &Value) -> String {
-    format!("/services/{}/integrations/{}", text(&it["service"]["id"]), text(&it["id"]))
+fn path_of(it: &Integration) -> String {
+    format!("/services/{}/integrations/{}", &it.service.id, &it.head.id)
 }
 
-fn title(it: &Value) -> String {
-    escape(&format!("{} of {}", text(&it["name"]), text(&it["service"]["summary"])))
+fn title(it: &Integration) -> String {
+    escape(&format!("{} of {}", &it.name, it.service.name()))
 }
 
-async fn all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<Value>> {
+async fn all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<Typed<Integration>>> {
     let request = |path| Request::get(path).with("include[]", "integrations");
-    let services = match service {
-        Some(name) => vec![
-            client
-                .fetch(
-                    &request(format!("/services/{}", lookup::id(client, Kind::Service, name).await?)),
-                    "service",
-                )
-                .await?,
-        ],
-        None => pages::all(client, &request("/services".to_owned()), "services").await?,
+    let services: Vec<Typed<Service>> = match service {
+        Some(name) => {
+            let id = lookup::id(client, Kind::Service, name).await?;
+            vec![client.one(&request(format!("/services/{id}"))).await?]
+        }
+        None => client.all(&request("/services".to_owned())).await?,
     };
-    Ok(services.iter().flat_map(|it| items(&it["integrations"])).cloned().collect())
+    Ok(services.iter().map(Typed::embedded).collect::<Result<Vec<_>, _>>()?.concat())
 }
 
-async fn find(client: &Client, named: &Named) -> anyhow::Result<Value> {
+async fn find(client: &Client, named: &Named) -> anyhow::Result<Typed<Integration>> {
     let (all, name) = (all(client, Some(&named.service)).await?, escape(&named.integration));
     let hint =
         format!("`pd integration list {}` shows their names and ids", escape(&shell_quote(&named.service)));
@@ -262,30 +260,29 @@ async fn save(
     )? {
         return Ok(exit);
     }
-    let saved = incidents::submit(client, method, path, json!({KIND: update}), KIND).await?;
+    let saved = client.submit(method, path, json!(One(update))).await?;
     show(session, client, saved).await
 }
 
-async fn show(session: &mut Session, client: &Client, mut it: Value) -> anyhow::Result<Exit> {
+async fn show(session: &mut Session, client: &Client, it: Typed<Integration>) -> anyhow::Result<Exit> {
     let request = Request::get(format!("{}/instructions", path_of(&it)));
-    it["instructions"] = client.fetch(&request, "instructions").await?["text"].take();
-    let signing = match (kind_of(&it).can_sign(), it["signed"] == true) {
+    let instructions = client.one::<Instructions>(&request).await?;
+    let signing = match (kind_of(&it).can_sign(), it.signed) {
         (false, _) => String::new(),
         (true, true) => "Only signed requests are accepted: the sender needs the same secret.\n".to_owned(),
         (true, false) => {
-            let [service, name] =
-                [&it["service"]["summary"], &it["name"]].map(|it| escape(&shell_quote(text(it))));
+            let [service, name] = [it.service.name(), &it.name].map(|name| escape(&shell_quote(name)));
             format!(
                 "To accept only signed requests: pd integration set {service} {name} --secret-file FILE\n"
             )
         }
     };
-    let (steps, now) = (escape_lines(text(&it["instructions"])), session.now());
+    let (steps, now) = (escape_lines(&instructions.text), session.now());
     let said = format!(
         "Integration {}\n\n{steps}\n\n{signing}To see what comes in: pd integration watch",
         title(&it)
     );
-    session.out.object(KIND, &it, |_| said, now)?;
+    session.out.object(KIND, &with_field(&it, "instructions", &instructions.text), |_| said, now)?;
     Ok(Exit::Ok)
 }
 

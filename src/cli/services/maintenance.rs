@@ -5,14 +5,16 @@ use std::time::Duration;
 use http::Method;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Request, incidents};
-use serde_json::{Value, json};
+use pd_client::{Request, Typed};
+use pd_wire::rest::maintenance_window::{MaintenanceWindow, Recurrence, WindowUpdate};
+use pd_wire::rest::reference::ReferenceInput;
+use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
+use crate::incidents::view::names;
 use crate::lookup;
-use crate::loose::{field, names, text, time_cell};
-use crate::object::{Object, Removal, takes};
+use crate::object::{Object, Removal, takes, with_field};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking};
 use crate::session::Session;
 use crate::time_args::{self, WallClock, ZoneArgs, length};
@@ -114,41 +116,42 @@ pub(crate) fn day(text: &str) -> Result<u8, String> {
         .ok_or_else(|| format!("expected one of {}", days.join(", ")))
 }
 
-const COLUMNS: [Column; 6] = [
-    column("ID", |it, _| field(it, "id")),
+const COLUMNS: [Column<MaintenanceWindow>; 6] = [
+    column("ID", |it, _| Cell::new(&it.head.id)),
     column("STATUS", |it, _| status(it)),
-    column("START", |it, at| time_cell(&it["start_time"], at)),
-    column("END", |it, at| time_cell(&it["end_time"], at)),
+    column("START", |it, at| Cell::new(at.show(&it.start_time))),
+    column("END", |it, at| Cell::new(at.show(&it.end_time))),
     shrinking("FOR", |it, _| Cell::new(services(it))),
-    shrinking("DESCRIPTION", |it, _| field(it, "description")),
+    shrinking("DESCRIPTION", |it, _| Cell::new(&it.description)),
 ];
 
-const WINDOWS: Object = Object::new(Kind::Window, &COLUMNS);
+const WINDOWS: Object<MaintenanceWindow> = Object::new(Kind::Window, &COLUMNS);
 
-fn status(window: &Value) -> Cell {
-    let status = text(&window["status"]);
+fn status(window: &MaintenanceWindow) -> Cell {
+    let status = window.status.as_str();
     let tone = match status {
         "ongoing" => Tone::Warning,
         "past" => Tone::Faint,
         _ => Tone::Plain,
     };
-    let again = if window["recurrence"].is_object() { " (weekly)" } else { "" };
+    let again = if window.recurrence.is_some() { " (weekly)" } else { "" };
     Cell::new(format!("{status}{again}")).tone(tone)
 }
 
-fn services(window: &Value) -> String {
-    let names = match names(&window["services"]) {
+fn services(window: &MaintenanceWindow) -> String {
+    let names = match names(&window.services) {
         none if none.is_empty() => "all services".to_owned(),
         names => names,
     };
-    match text(&window["condition"]) {
+    match window.condition.as_deref().unwrap_or_default() {
         "" => names,
         condition => format!("{names} if {condition}"),
     }
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let what = |verb: &str, it: &Value| format!("{verb} the maintenance window {}", escape(text(&it["id"])));
+    let what =
+        |verb: &str, it: &MaintenanceWindow| format!("{verb} the maintenance window {}", escape(&it.head.id));
     match args.command {
         Command::Create(create) => create_window(session, *create).await,
         Command::List(args) => list(session, args).await,
@@ -159,15 +162,14 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             else {
                 return Ok(Exit::Ok);
             };
-            let path = format!("/maintenance_windows/{}/end", text(&window["id"]));
-            let ended =
-                incidents::submit(&client, Method::PUT, &path, json!({}), "maintenance_window").await?;
+            let path = format!("/maintenance_windows/{}/end", &window.head.id);
+            let ended = client.submit(Method::PUT, &path, json!({})).await?;
             let clock = ZoneArgs::default().clock(session.now())?;
             print_window(session, &clock, &ended, "ended")
         }
         Command::Delete(args) => {
             if let Some(gone) = WINDOWS.remove(session, &args, |it| what("delete", it)).await? {
-                session.out.note(&format!("deleted {}", escape(text(&gone["id"]))));
+                session.out.note(&format!("deleted {}", escape(&gone.head.id)));
             }
             Ok(Exit::Ok)
         }
@@ -177,15 +179,15 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 fn print_window(
     session: &mut Session,
     clock: &WallClock,
-    window: &Value,
+    window: &Typed<MaintenanceWindow>,
     what: &str,
 ) -> anyhow::Result<Exit> {
     let now = session.now();
     let line = || {
-        let time = |name: &str| Timestamp::parse(text(&window[name])).unwrap_or(now);
-        let weekly = if window["recurrence"].is_object() { ", and every week" } else { "" };
-        let span = clock.format_span(time("start_time"), time("end_time"));
-        format!("{what} {} {span}{weekly}", escape(text(&window["id"])))
+        let time = |iso: &str| Timestamp::parse(iso).unwrap_or(now);
+        let weekly = if window.recurrence.is_some() { ", and every week" } else { "" };
+        let span = clock.format_span(time(&window.start_time), time(&window.end_time));
+        format!("{what} {} {span}{weekly}", escape(&window.head.id))
     };
     WINDOWS.print(session, window, |_| line())
 }
@@ -196,12 +198,12 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
     let clock = args.clock.clock(now)?;
     let of = if args.service.is_empty() { "all services".to_owned() } else { args.service.join(", ") };
     let services = lookup::ids(&client, Kind::Service, &args.service).await?.into_iter();
-    let services: Vec<Value> = services.map(|id| crate::loose::reference(Kind::Service, id)).collect();
-    let mut window =
-        json!({ "type": "maintenance_window", "description": args.description, "services": services });
-    if let Some(condition) = args.condition {
-        window["condition"] = condition.into();
-    }
+    let mut window = WindowUpdate {
+        description: Some(args.description),
+        services: Some(services.map(|id| ReferenceInput::new(Kind::Service, id)).collect()),
+        condition: args.condition.map(Some),
+        ..WindowUpdate::default()
+    };
     let mut when = String::new();
     if args.weekly.is_empty() {
         let start = args.start.as_deref().map_or(Ok(now), |typed| clock.parse_start(typed))?;
@@ -209,8 +211,7 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
             (Some(typed), _) => clock.parse_end(typed, start)?,
             (None, length) => start.plus(length.unwrap_or_default()),
         };
-        window["start_time"] = start.to_iso().into();
-        window["end_time"] = end.to_iso().into();
+        (window.start_time, window.end_time) = (Some(start.to_iso()), Some(end.to_iso()));
         when = format!(" {}", clock.format_span(start, end));
     } else {
         let zone = clock.zone.iana_name().ok_or_else(|| {
@@ -219,21 +220,22 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
                 "give --zone, such as Europe/Berlin",
             )
         })?;
-        window["recurrence"] = json!({
-            "type": "weekly",
-            "time_zone": zone,
-            "days_of_week": args.weekly,
-            "start_time_of_day": args.at.as_deref().map(time_args::time_of_day).transpose()?,
-            "duration_seconds": args.length.map_or(0, |length| length.as_secs()),
-        });
+        window.recurrence = Some(Some(Recurrence {
+            kind: "weekly".to_owned(),
+            time_zone: zone.to_owned(),
+            days_of_week: args.weekly,
+            start_time_of_day: time_args::time_of_day(&args.at.unwrap_or_default())?,
+            duration_seconds: args.length.map_or(0, |length| length.as_secs()),
+            until: None,
+        }));
     }
-    let body = json!({ "maintenance_window": window });
+    let window = with_field(&window, "type", &"maintenance_window");
     let what = format!("create a maintenance window for {}{when}", escape(&of));
-    if let Some(exit) = args.dry.report(session, "maintenance_window", &body["maintenance_window"], &what)? {
+    if let Some(exit) = args.dry.report(session, "maintenance_window", &window, &what)? {
         return Ok(exit);
     }
     let window =
-        incidents::submit(&client, Method::POST, "/maintenance_windows", body, "maintenance_window").await?;
+        client.submit(Method::POST, "/maintenance_windows", json!({ "maintenance_window": window })).await?;
     print_window(session, &clock, &window, "created")
 }
 

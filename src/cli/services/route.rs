@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use http::Method;
 use pd_base::kind::Kind;
 use pd_client::{Request, times};
-use serde_json::{Value, json};
+use pd_wire::rest::event_rule::{Route, RouteTest};
+use serde_json::json;
 
 use super::sample_event::{self, TestEventArgs};
 use crate::error::{CliError, Exit};
-use crate::loose::text;
 use crate::output::escape;
 use crate::session::Session;
 use crate::{lookup, time_args};
@@ -61,13 +61,13 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Some(file) => test.fields.set_keys(sample_event::read_event(file)?, &client).await?,
         None => test.fields.build(test.summary.as_deref().unwrap_or_default(), &client).await?,
     };
-    let request = Request::command(Method::POST, "/event_rules/test", json!({ "event": event }));
-    let route = client.fetch(&Request { repeatable: true, ..request }, "route").await?;
+    let request = Request::command(Method::POST, "/event_rules/test", json!(RouteTest { event }));
+    let route = client.one::<Route>(&Request { repeatable: true, ..request }).await?;
     let now = session.now();
     session.out.object("route", &route, |_| describe(&route), now)?;
     let Some(expected) = test.expect else { return Ok(Exit::Ok) };
-    let (id, name) = (text(&route["service"]["id"]), text(&route["service"]["summary"]));
-    if lookup::id(&client, Kind::Service, &expected).await.is_ok_and(|expected| expected == id) {
+    let (id, name) = (&route.service.id, route.service.name());
+    if lookup::id(&client, Kind::Service, &expected).await.is_ok_and(|expected| expected == *id) {
         return Ok(Exit::Ok);
     }
     Err(CliError::failed(format!(
@@ -79,23 +79,23 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 /// The result first, then the rules that led to it.
-fn describe(route: &Value) -> String {
-    let mut lines = vec![escape(&times::format_times(text(&route["summary"]), time_args::sentence_time))];
-    lines.push(format!("dedup key: {}", escape(text(&route["dedup_key"]))));
-    let steps = route["steps"].as_array().map(Vec::as_slice).unwrap_or_default();
+fn describe(route: &Route) -> String {
+    let mut lines = vec![escape(&times::format_times(&route.summary, time_args::sentence_time))];
+    lines.push(format!("dedup key: {}", escape(&route.dedup_key)));
+    let steps = &route.steps;
     lines.push(if steps.is_empty() { "no event rules".to_owned() } else { "event rules:".to_owned() });
     for step in steps {
-        let (scope, rule) = (text(&step["scope"]), escape(text(&step["rule"])));
-        lines.push(format!("  {scope} `{rule}`: {}", escape(text(&step["detail"]))));
+        let (scope, rule) = (&step.scope, escape(&step.rule));
+        lines.push(format!("  {scope} `{rule}`: {}", escape(&step.detail)));
     }
-    let timeline = route["timeline"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let timeline = &route.timeline;
     if !timeline.is_empty() {
         lines.push("timeline:".to_owned());
     }
     lines.extend(
-        timeline.iter().map(|line| {
-            format!("  {}", escape(&times::format_timeline(text(line), time_args::sentence_time)))
-        }),
+        timeline
+            .iter()
+            .map(|line| format!("  {}", escape(&times::format_timeline(line, time_args::sentence_time)))),
     );
     lines.join("\n")
 }

@@ -5,14 +5,17 @@ use std::path::{Path, PathBuf};
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Client, Request};
-use serde_json::{Map, Value, json};
+use pd_client::{Client, Request, Typed};
+use pd_wire::rest::event_rule::{EventRule, RuleActions};
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::report::TrialRow;
+use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::input::file_or_stdin;
 use crate::lookup;
-use crate::loose::{field, text, time_cell};
+use crate::object::with_field;
 use crate::on_call::report::{self, Period, figure};
 use crate::output::{Cell, Column, column, shrinking, wide};
 use crate::session::Session;
@@ -165,13 +168,13 @@ struct Try {
     period: Period,
 }
 
-const TRIAL: [Column; 6] = [
-    column("INCIDENT", |it, _| figure(it, "incident_number")),
-    column("OPENED", |it, at| time_cell(&it["created_at"], at)),
-    shrinking("SERVICE", |it, _| field(it, "service")),
-    shrinking("ALERT", |it, _| field(it, "alert")),
-    column("EVENTS", |it, _| figure(it, "events")),
-    shrinking("EFFECT", |it, _| field(it, "effect")),
+const TRIAL: [Column<TrialRow>; 6] = [
+    column("INCIDENT", |it, _| figure(it.incident_number)),
+    column("OPENED", |it, at| Cell::new(at.show(&it.created_at))),
+    shrinking("SERVICE", |it, _| Cell::new(&it.service)),
+    shrinking("ALERT", |it, _| Cell::new(&it.alert)),
+    column("EVENTS", |it, _| figure(it.events)),
+    shrinking("EFFECT", |it, _| Cell::new(&it.effect)),
 ];
 
 #[derive(Debug, clap::Args)]
@@ -207,47 +210,37 @@ fn pair(text: &str) -> Result<(String, String), String> {
     }
 }
 
-const COLUMNS: [Column; 5] = [
-    column("NAME", |it, _| field(it, "name")),
+const COLUMNS: [Column<EventRule>; 5] = [
+    column("NAME", |it, _| Cell::new(&it.name)),
     shrinking("IF", |it, _| Cell::new(condition(it))),
     shrinking("THEN", |it, _| Cell::new(actions(it))),
-    wide("DROPPED", |it, _| Cell::new(it["counts"]["dropped"].to_string())),
-    wide("FAILED", |it, _| Cell::new(it["counts"]["failed"].to_string())),
+    wide("DROPPED", |it, _| figure(it.counts.as_ref().map(|counts| counts.dropped))),
+    wide("FAILED", |it, _| figure(it.counts.as_ref().map(|counts| counts.failed))),
 ];
 
-fn condition(rule: &Value) -> &str {
-    match (rule["disabled"].as_bool(), text(&rule["condition"])) {
-        (Some(true), _) => "(disabled)",
-        (_, "") => "(always)",
-        (_, condition) => condition,
+fn condition(rule: &EventRule) -> &str {
+    match rule.condition.as_deref() {
+        _ if rule.disabled => "(disabled)",
+        None | Some("") => "(always)",
+        Some(condition) => condition,
     }
 }
 
 /// `severity info, dedup_key={{ source }}, stop`
-fn actions(rule: &Value) -> String {
+fn actions(rule: &EventRule) -> String {
+    let RuleActions { drop, suppress, pause, route_to, severity, priority, set, note } = &rule.actions;
+    let shadowed = rule.counts.as_ref().map_or(0, |counts| counts.shadowed);
     let mut said = Vec::new();
-    for (name, value) in rule["actions"].as_object().into_iter().flatten() {
-        match (name.as_str(), value) {
-            (_, Value::Bool(true)) => said.push(name.clone()),
-            ("set", Value::Object(fields)) => {
-                said.extend(fields.iter().map(|(field, template)| format!("{field}={}", text(template))));
-            }
-            ("pause", seconds) => said.push(format!("pause {seconds} s")),
-            (_, Value::Object(reference)) => {
-                said.push(format!("{name} {}", reference.get("id").map(text).unwrap_or_default()));
-            }
-            (_, value) => said.push(format!("{name} {}", text(value))),
-        }
-    }
-    if rule["stop"] == true {
-        said.push("stop".to_owned());
-    }
-    if rule["shadow"] == true {
-        said.push(format!(
-            "in shadow (matched: {})",
-            rule["counts"]["shadowed"].as_u64().unwrap_or_default()
-        ));
-    }
+    said.extend(drop.then(|| "drop".to_owned()));
+    said.extend(note.iter().map(|note| format!("note {note}")));
+    said.extend(pause.map(|seconds| format!("pause {seconds} s")));
+    said.extend(priority.iter().map(|priority| format!("priority {}", priority.id)));
+    said.extend(route_to.iter().map(|service| format!("route_to {}", service.id)));
+    said.extend(set.iter().map(|(field, template)| format!("{field}={template}")));
+    said.extend(severity.iter().map(|severity| format!("severity {severity}")));
+    said.extend(suppress.then(|| "suppress".to_owned()));
+    said.extend(rule.stop.then(|| "stop".to_owned()));
+    said.extend(rule.shadow.then(|| format!("in shadow (matched: {shadowed})")));
     said.join(", ")
 }
 
@@ -256,40 +249,38 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     match args.command {
         Command::List(List { of }) => {
             let path = rules_path(&client, &of).await?;
-            let rules = request_rules(&client, &Request::get(&path)).await?;
+            let rules = client.many::<EventRule>(&Request::get(&path)).await?;
             show(session, &rules)
         }
         Command::Add(add) => {
             let path = rules_path(&client, &add.of).await?;
-            let mut rules = request_rules(&client, &Request::get(&path)).await?;
+            let mut rules = client.many::<EventRule>(&Request::get(&path)).await?;
             let dry = add.dry;
             let at = if add.first { 0 } else { rules.len() };
-            rules.insert(at, build_rule(&client, &add.name, add.rule).await?);
-            if add.shadow {
-                rules[at]["shadow"] = true.into();
-            }
+            let rule = build_rule(&client, &add.name, add.rule).await?;
+            rules
+                .insert(at, Typed::read(if add.shadow { with_field(&rule, "shadow", &true) } else { rule })?);
             replace_rules(session, &client, &path, rules, dry).await
         }
         Command::Try(args) => try_rule(session, &client, *args).await,
         Command::Enable(Named { name, of, dry }) => {
             let path = rules_path(&client, &of).await?;
-            let mut rules = request_rules(&client, &Request::get(&path)).await?;
-            let name = lookup::pick_for_removal(session, Kind::EventRule, &rules, &name)?["name"].clone();
-            for rule in rules.iter_mut().filter(|rule| rule["name"] == name).filter_map(Value::as_object_mut)
-            {
-                rule.retain(|field, _| field != "shadow" && field != "disabled");
+            let mut rules = client.many::<EventRule>(&Request::get(&path)).await?;
+            let name = lookup::pick_for_removal(session, Kind::EventRule, &rules, &name)?.name.clone();
+            for rule in rules.iter_mut().filter(|rule| rule.name == name) {
+                *rule = enabled(rule)?;
             }
             replace_rules(session, &client, &path, rules, dry).await
         }
         Command::Remove(Named { name, of, dry }) => {
             let path = rules_path(&client, &of).await?;
-            let mut rules = request_rules(&client, &Request::get(&path)).await?;
+            let mut rules = client.many::<EventRule>(&Request::get(&path)).await?;
             // Rules have no ids: all with the same name are removed.
             let mut names = BTreeSet::new();
-            let first = |rule: &&Value| names.insert(text(&rule["name"]).to_owned());
-            let known: Vec<Value> = rules.iter().filter(first).cloned().collect();
-            let gone = lookup::pick_for_removal(session, Kind::EventRule, &known, &name)?["name"].clone();
-            rules.retain(|rule| rule["name"] != gone);
+            let known: Vec<_> =
+                rules.iter().filter(|rule| names.insert(rule.name.clone())).cloned().collect();
+            let gone = lookup::pick_for_removal(session, Kind::EventRule, &known, &name)?.name.clone();
+            rules.retain(|rule| rule.name != gone);
             replace_rules(session, &client, &path, rules, dry).await
         }
         Command::Set(Set { file, of, dry }) => {
@@ -302,8 +293,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 async fn try_rule(session: &mut Session, client: &Client, args: Try) -> anyhow::Result<Exit> {
     let rule = match &args.name {
         Some(name) => {
-            let rules = request_rules(client, &Request::get(rules_path(client, &args.of).await?)).await?;
-            lookup::match_name(Kind::EventRule, &rules, name)?.clone()
+            let rules = client.many::<EventRule>(&Request::get(rules_path(client, &args.of).await?)).await?;
+            lookup::match_name(Kind::EventRule, &rules, name)?.json().clone()
         }
         None => build_rule(client, "on trial", args.rule).await?,
     };
@@ -321,19 +312,17 @@ async fn rules_path(client: &Client, of: &RuleScope) -> anyhow::Result<String> {
     })
 }
 
-/// The rules of the response.
-async fn request_rules(client: &Client, request: &Request) -> anyhow::Result<Vec<Value>> {
-    match client.fetch(request, "event_rules").await? {
-        Value::Array(rules) => Ok(rules),
-        _ => Ok(Vec::new()),
-    }
+fn enabled(rule: &Typed<EventRule>) -> serde_json::Result<Typed<EventRule>> {
+    let fields = rule.json().as_object().into_iter().flatten();
+    let fields = fields.filter(|(field, _)| !["shadow", "disabled"].contains(&field.as_str()));
+    Typed::read(fields.map(|(field, value)| (field, value.clone())).collect())
 }
 
 async fn replace_rules(
     session: &mut Session,
     client: &Client,
     path: &str,
-    rules: Vec<Value>,
+    rules: Vec<Typed<EventRule>>,
     dry: DryRun,
 ) -> anyhow::Result<Exit> {
     if dry.is_set() {
@@ -344,46 +333,33 @@ async fn replace_rules(
     }
     let request =
         Request::command(Method::PUT, path, json!({ "event_rules": rules })).with_key(client.fresh_key());
-    show(session, &request_rules(client, &request).await?)
+    show(session, &client.many::<EventRule>(&request).await?)
 }
 
-fn show(session: &mut Session, rules: &[Value]) -> anyhow::Result<Exit> {
+fn show(session: &mut Session, rules: &[Typed<EventRule>]) -> anyhow::Result<Exit> {
     session.list("event_rule", rules, &COLUMNS, "no rules")
 }
 
 async fn build_rule(client: &Client, name: &str, add: RuleArgs) -> anyhow::Result<Value> {
-    let mut actions = Map::new();
-    for (name, wanted) in [("drop", add.drop), ("suppress", add.suppress)] {
-        if wanted {
-            actions.insert(name.to_owned(), true.into());
-        }
-    }
-    if let Some(pause) = add.pause {
-        actions.insert("pause".to_owned(), pause.as_secs().into());
-    }
-    if let Some(service) = &add.route {
-        let id = lookup::id(client, Kind::Service, service).await?;
-        actions.insert("route_to".to_owned(), crate::loose::reference(Kind::Service, id));
-    }
-    if let Some(severity) = add.severity {
-        actions.insert("severity".to_owned(), severity.into());
-    }
-    if let Some(priority) = &add.priority {
-        let id = lookup::id(client, Kind::Priority, priority).await?;
-        actions.insert("priority".to_owned(), crate::loose::reference(Kind::Priority, id));
-    }
-    if !add.set.is_empty() {
-        let fields: Map<String, Value> = add.set.into_iter().map(|(field, it)| (field, it.into())).collect();
-        actions.insert("set".to_owned(), fields.into());
-    }
-    if let Some(note) = add.note {
-        actions.insert("note".to_owned(), note.into());
-    }
+    let reference = async |kind: Kind, name: Option<String>| match name {
+        Some(name) => lookup::id(client, kind, &name).await.map(|id| Some(ReferenceInput::new(kind, id))),
+        None => Ok(None),
+    };
+    let actions = RuleActions {
+        drop: add.drop,
+        suppress: add.suppress,
+        pause: add.pause.map(|pause| pause.as_secs()),
+        route_to: reference(Kind::Service, add.route).await?,
+        severity: add.severity,
+        priority: reference(Kind::Priority, add.priority).await?,
+        set: add.set.into_iter().collect(),
+        note: add.note,
+    };
     Ok(json!({ "name": name, "condition": add.condition, "stop": add.stop, "actions": actions }))
 }
 
-/// The rules of a file, without the `counts` that API responses contain.
-fn read_rules(file: &Path) -> anyhow::Result<Vec<Value>> {
+/// The rules of a file, without the `counts` that API responses contain. The server checks the rest.
+fn read_rules(file: &Path) -> anyhow::Result<Vec<Typed<EventRule>>> {
     let given = file_or_stdin(file)?;
     let value: Value = if given.trim_start().starts_with(['{', '[']) && !given.trim_start().starts_with("[[")
     {
@@ -400,9 +376,9 @@ fn read_rules(file: &Path) -> anyhow::Result<Vec<Value>> {
             if let Some(rule) = rule.as_object_mut() {
                 rule.remove("counts");
             }
-            rule
+            Typed::read(rule)
         })
-        .collect())
+        .collect::<Result<_, _>>()?)
 }
 
 fn invalid_rules(error: &dyn std::fmt::Display) -> CliError {

@@ -5,14 +5,22 @@ use std::time::Duration;
 use http::Method;
 use pd_base::kind::{EVENTS_V2, Kind};
 use pd_client::names::shorten;
-use pd_client::{Client, Request, incidents, pages};
-use serde_json::{Value, json};
+use pd_client::{Client, Request, Typed};
+use pd_wire::configuration::{self as file, Configuration, DurationValue};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::escalation_policy::EscalationPolicy;
+use pd_wire::rest::incident::Incident;
+use pd_wire::rest::integration::{Integration, IntegrationUpdate};
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::service::{IncidentUrgencyRule, RuleUrgency, Service, ServiceUpdate};
+use serde_json::json;
 
+use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
-use crate::incidents::view::count_of;
-use crate::loose::{field, head, items, labelled, names, text, time_cell};
-use crate::object::{Deletion, Name, NamePart, Object, takes, title};
+use crate::incidents::view::{count_of, headline, labelled, names, time_cell};
+use crate::lookup;
+use crate::object::{Deletion, Name, NamePart, Object, head, takes, title, with_field};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, span, wide};
 use crate::session::Session;
 use crate::time_args::length;
@@ -117,21 +125,21 @@ enum Command {
     Delete(Deletion),
 }
 
-const COLUMNS: [Column; 7] = [
-    shrinking("NAME", |it, _| field(it, "name")),
+const COLUMNS: [Column<Service>; 7] = [
+    shrinking("NAME", |it, _| Cell::new(&it.name)),
     column("STATUS", |it, _| status(it)),
-    shrinking("POLICY", |it, _| Cell::new(names(&it["escalation_policy"]))),
-    column("LAST INCIDENT", |it, at| time_cell(&it["last_incident_timestamp"], at)),
-    column("ID", |it, _| field(it, "id")),
-    wide("TEAMS", |it, _| Cell::new(names(&it["teams"]))),
-    wide("DESCRIPTION", |it, _| field(it, "description")),
+    shrinking("POLICY", |it, _| Cell::new(it.escalation_policy.name())),
+    column("LAST INCIDENT", |it, at| time_cell(&it.last_incident_timestamp, at)),
+    column("ID", |it, _| Cell::new(&it.head.id)),
+    wide("TEAMS", |it, _| Cell::new(names(&it.teams))),
+    wide("DESCRIPTION", |it, _| Cell::optional(&it.description)),
 ];
 
-const SERVICES: Object =
+const SERVICES: Object<Service> =
     Object { include: &["integrations"], describe, ..Object::new(Kind::Service, &COLUMNS) };
 
-fn status(service: &Value) -> Cell {
-    let status = text(&service["status"]);
+fn status(service: &Service) -> Cell {
+    let status = service.status.as_str();
     let tone = match status {
         "critical" => Tone::Bad,
         "warning" => Tone::Warning,
@@ -152,28 +160,33 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
 }
 
-fn describe(service: &Value, moment: &TimeFormat) -> String {
-    let policy = names(&service["escalation_policy"]);
+fn describe(service: &Service, moment: &TimeFormat) -> String {
     let mut about = vec![
-        format!("{}, escalation policy {}", escape(text(&service["status"])), escape(&policy)),
-        escape(text(&service["description"])),
-        labelled("teams", &service["teams"]),
+        format!(
+            "{}, escalation policy {}",
+            escape(&service.status),
+            escape(service.escalation_policy.name())
+        ),
+        escape(service.description.as_deref().unwrap_or_default()),
+        labelled("teams", &service.teams),
     ];
-    if let Some(last) = service["last_incident_timestamp"].as_str() {
+    if let Some(last) = &service.last_incident_timestamp {
         about.push(format!("last incident {}", moment.phrase(last)));
     }
-    for (name, what) in [
-        ("acknowledgement_timeout", "acknowledgements expire after"),
-        ("auto_resolve_timeout", "incidents are resolved after"),
+    for (timeout, what) in [
+        (service.acknowledgement_timeout, "acknowledgements expire after"),
+        (service.auto_resolve_timeout, "incidents are resolved after"),
     ] {
-        if let Some(seconds) = service[name].as_u64().filter(|seconds| *seconds > 0) {
+        if let Some(seconds @ 1..) = timeout {
             about.push(format!("{what} {}", span(seconds)));
         }
     }
-    let mut told = head(service, about) + &title("Integrations") + "\n";
-    for integration in items(&service["integrations"]) {
-        let name = integration["name"].as_str().unwrap_or_else(|| text(&integration["summary"]));
-        let key = integration["integration_key"].as_str().or(integration["integration_email"].as_str());
+    let mut told = head(&service.head.id, &service.name, None, about) + &title("Integrations") + "\n";
+    for integration in &service.integrations {
+        let name = integration.object().map_or(integration.name(), |it| &it.name);
+        let key = integration.object().and_then(|it| {
+            Some(&it.integration_key).filter(|key| !key.is_empty()).or(it.settings.integration_email.as_ref())
+        });
         let key = key.map(|key| format!(": {}", escape(key))).unwrap_or_default();
         told += &format!("  {}{key}\n", escape(name));
     }
@@ -182,80 +195,84 @@ fn describe(service: &Value, moment: &TimeFormat) -> String {
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let policy = crate::loose::find(&client, Kind::Policy, &args.policy).await?;
-    let mut service = json!({
-        "type": "service",
-        "name": args.name,
-        "escalation_policy": crate::loose::reference(Kind::Policy, policy["id"].clone()),
+    let policy = lookup::find_as::<EscalationPolicy>(&client, Kind::Policy, &args.policy).await?;
+    let urgency = args.urgency.as_deref().map(|urgency| match urgency {
+        "high" => RuleUrgency::High,
+        "low" => RuleUrgency::Low,
+        _ => RuleUrgency::SeverityBased,
     });
-    if let Some(description) = args.description {
-        service["description"] = description.into();
-    }
-    if let Some(urgency) = args.urgency {
-        let urgency = if urgency == "severity" { "severity_based".to_owned() } else { urgency };
-        service["incident_urgency_rule"] = json!({"type": "constant", "urgency": urgency});
-    }
-    for (name, length) in
-        [("acknowledgement_timeout", args.unack_after), ("auto_resolve_timeout", args.resolve_after)]
-    {
-        if let Some(length) = length {
-            let seconds = Some(length.as_secs()).filter(|seconds| *seconds > 0);
-            service[name] = seconds.map_or(Value::Null, Value::from);
-        }
-    }
-    let name = escape(&args.name);
-    let what = format!("create the service {name}, with {}", escape(text(&policy["name"])));
+    let timeout = |length: Duration| Some(length.as_secs()).filter(|seconds| *seconds > 0);
+    let new = ServiceUpdate {
+        name: Some(args.name.clone()),
+        description: args.description.clone().map(Some),
+        escalation_policy: Some(ReferenceInput::new(Kind::Policy, &policy.head.id)),
+        incident_urgency_rule: urgency.map(|urgency| IncidentUrgencyRule {
+            kind: "constant".to_owned(),
+            urgency: Some(urgency),
+            during_support_hours: None,
+            outside_support_hours: None,
+        }),
+        acknowledgement_timeout: args.unack_after.map(timeout),
+        auto_resolve_timeout: args.resolve_after.map(timeout),
+        ..ServiceUpdate::default()
+    };
+    let (service, name) = (with_field(&new, "type", &"service"), escape(&args.name));
+    let what = format!("create the service {name}, with {}", escape(&policy.name));
     if let Some(exit) = args.dry.report(session, "service", &service, &what)? {
-        let lines = json!({"services": [{
-            "name": service["name"], "description": service["description"], "escalation_policy": policy["name"],
-            "urgency": service["incident_urgency_rule"]["urgency"], "integrations": [{"name": INTEGRATION}],
-            "acknowledgement_timeout": service["acknowledgement_timeout"],
-            "auto_resolve_timeout": service["auto_resolve_timeout"],
-        }]});
-        crate::configuration::apply::print_lines(session, &serde_json::from_value(lines)?)?;
+        let lines = file::Service {
+            name: args.name,
+            description: args.description,
+            escalation_policy: policy.name.clone(),
+            urgency: urgency.map(|urgency| <&str>::from(urgency).to_owned()),
+            integrations: Some(vec![file::Integration {
+                name: INTEGRATION.to_owned(),
+                ..Default::default()
+            }]),
+            acknowledgement_timeout: new.acknowledgement_timeout.flatten().map(DurationValue::Seconds),
+            auto_resolve_timeout: new.auto_resolve_timeout.flatten().map(DurationValue::Seconds),
+            ..file::Service::default()
+        };
+        apply::print_lines(session, &Configuration { services: Some(vec![lines]), ..Default::default() })?;
         return Ok(exit);
     }
-    let mut made =
-        incidents::submit(&client, Method::POST, "/services", json!({ "service": service }), "service")
-            .await?;
-    let integration = create_integration(&client, text(&made["id"])).await?;
-    made["integrations"] = json!([integration]);
-    let key = text(&integration["integration_key"]);
-    SERVICES.print(session, &made, |_| escape(key))?;
+    let made = client.submit::<Service>(Method::POST, "/services", json!({ "service": service })).await?;
+    let integration = create_integration(&client, &made.head.id).await?;
+    let with_key = with_field(&made, "integrations", &[&integration]);
+    SERVICES.print(session, &with_key, |_| escape(&integration.integration_key))?;
     if session.out.is_text() {
-        let id = escape(text(&made["id"]));
+        let id = escape(&made.head.id);
         session.out.note(&format!("created the service {name} ({id}); send events to this routing key"));
     }
     Ok(Exit::Ok)
 }
 
-async fn create_integration(client: &Client, service: &str) -> anyhow::Result<Value> {
-    let body = json!({"integration": {"type": EVENTS_V2, "name": INTEGRATION}});
-    let path = format!("/services/{service}/integrations");
-    Ok(incidents::submit(client, Method::POST, &path, body, "integration").await?)
+async fn create_integration(client: &Client, service: &str) -> anyhow::Result<Typed<Integration>> {
+    let (kind, name) = (Some(EVENTS_V2.to_owned()), Some(INTEGRATION.to_owned()));
+    let new = IntegrationUpdate { kind, name, ..IntegrationUpdate::default() };
+    Ok(client.submit(Method::POST, &format!("/services/{service}/integrations"), json!(One(new))).await?)
 }
 
 async fn set_status(session: &mut Session, args: Named, status: &'static str) -> anyhow::Result<Exit> {
     session.out.check_columns(&COLUMNS)?;
     let client = session.client().await?;
     // Change nothing unless all are found.
-    let found = crate::loose::find_all(&client, Kind::Service, &args.services).await?;
+    let found = lookup::find_all(&client, Kind::Service, &args.services).await?;
     let verb = if status == "active" { "enable" } else { "disable" };
     let mut changed = Vec::new();
     for service in found {
         if args.dry.is_set() {
-            changed.push(service);
+            changed.push(lookup::read_as::<Service>(service)?);
             continue;
         }
-        let path = format!("/services/{}", text(&service["id"]));
-        let body = json!({"service": {"id": service["id"], "type": "service", "status": status}});
-        changed.push(incidents::submit(&client, Method::PUT, &path, body, "service").await?);
+        let path = format!("/services/{}", &service.head.id);
+        let body = json!({"service": {"id": service.head.id, "type": "service", "status": status}});
+        changed.push(client.submit(Method::PUT, &path, body).await?);
     }
     if !session.out.is_prose() {
         return session.list("service", &changed, &COLUMNS, "");
     }
     let did = if args.dry.is_set() { format!("would {verb}") } else { format!("{verb}d") };
-    let lines = changed.iter().map(|it| format!("{did} {}", escape(text(&it["name"]))));
+    let lines = changed.iter().map(|it| format!("{did} {}", escape(&it.name)));
     session.out.text(&lines.collect::<Vec<_>>().join("\n"))?;
     Ok(Exit::Ok)
 }
@@ -266,18 +283,18 @@ const LISTED_MAX: usize = 10;
 
 async fn delete(session: &mut Session, mut args: Deletion) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let service = crate::loose::find(&client, Kind::Service, &args.name).await?;
-    let id = text(&service["id"]);
+    let service = lookup::find_as::<Service>(&client, Kind::Service, &args.name).await?;
+    let id = &service.head.id;
     let open = Request::get("/incidents")
         .with("service_ids[]", id)
         .with("statuses[]", "triggered")
         .with("statuses[]", "acknowledged")
         .with("date_range", "all")
         .with_pd_only("held", "all");
-    let open = pages::all(&client, &open, "incidents").await?;
+    let open = client.all::<Incident>(&open).await?;
     // Before the prompt for the name, and in a dry run, too.
     if !open.is_empty() && session.out.is_text() {
-        session.out.note(&describe_resolved(text(&service["name"]), &open));
+        session.out.note(&describe_resolved(&service.name, &open));
     }
     // The id names the same service again.
     id.clone_into(&mut args.name);
@@ -285,8 +302,7 @@ async fn delete(session: &mut Session, mut args: Deletion) -> anyhow::Result<Exi
 }
 
 /// `deleting web resolves 2 open incidents: #3 disk full, #5 slow`
-fn describe_resolved(service: &str, open: &[Value]) -> String {
-    let name = |it: &Value| format!("#{} {}", it["incident_number"], escape(text(&it["title"])));
-    let named = shorten(open.iter().map(name), LISTED_MAX, "more").join(", ");
+fn describe_resolved(service: &str, open: &[Typed<Incident>]) -> String {
+    let named = shorten(open.iter().map(|incident| headline(incident)), LISTED_MAX, "more").join(", ");
     format!("deleting {} resolves {}: {named}", escape(service), count_of(open.len(), "open incident"))
 }

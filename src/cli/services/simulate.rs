@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use http::Method;
 use pd_base::time::Timestamp;
 use pd_client::{Request, times};
-use serde_json::{Value, json};
+use pd_wire::rest::analysis::{Simulate, Simulation};
+use serde_json::json;
 
 use super::sample_event::{self, TestEventArgs};
 use crate::error::Exit;
-use crate::loose::{items, text};
 use crate::output::{Tone, escape};
 use crate::session::Session;
 use crate::time_args::{WallClock, ZoneArgs};
@@ -56,39 +56,35 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Some(file) => args.fields.set_keys(sample_event::read_event(file)?, &client).await?,
         None => args.fields.build(args.summary.as_deref().unwrap_or_default(), &client).await?,
     };
-    let request = Request::command(Method::POST, "/simulate", json!({ "event": event, "at": at }));
-    let simulation = client.fetch(&Request { repeatable: true, ..request }, "simulation").await?;
+    let request = Request::command(Method::POST, "/simulate", json!(Simulate { event, at }));
+    let simulation = client.one::<Simulation>(&Request { repeatable: true, ..request }).await?;
     session.out.object("simulation", &simulation, |_| describe(&simulation, &clock), now)?;
     Ok(Exit::Ok)
 }
 
 /// The routing result first, then the plan, a line per step.
-fn describe(simulation: &Value, clock: &WallClock) -> String {
+fn describe(simulation: &Simulation, clock: &WallClock) -> String {
     let show = |at: Timestamp| clock.format(at);
-    let at = text(&simulation["at"]);
+    let at = &simulation.at;
     let at = Timestamp::parse(at).map_or_else(|| escape(at), show);
-    let mut lines = vec![format!(
-        "at {at}: {}",
-        escape(&times::format_times(text(&simulation["route"]["summary"]), show))
-    )];
-    let plan: Vec<_> = items(&simulation["plan"])
-        .map(|it| (format_offset(it["after_seconds"].as_u64().unwrap_or_default()), it))
-        .collect();
+    let mut lines =
+        vec![format!("at {at}: {}", escape(&times::format_times(&simulation.route.summary, show)))];
+    let plan: Vec<_> = simulation.plan.iter().map(|it| (format_offset(it.after_seconds), it)).collect();
     let width = plan.iter().map(|(after, _)| after.len()).max().unwrap_or(0);
     for (after, planned) in &plan {
-        let said = escape(&times::format_timeline(text(&planned["summary"]), show));
-        lines.push(match &planned["message"] {
-            Value::Null => format!("{after:<width$}    {}", Tone::Faint.paint(&said)),
-            message => {
-                let tone = if message["sent"] == json!(true) { Tone::Good } else { Tone::Bad };
+        let said = escape(&times::format_timeline(&planned.summary, show));
+        lines.push(match &planned.message {
+            None => format!("{after:<width$}    {}", Tone::Faint.paint(&said)),
+            Some(message) => {
+                let tone = if message.sent { Tone::Good } else { Tone::Bad };
                 format!("{after:<width$}  > {}", tone.paint(&said))
             }
         });
     }
-    if let Some(more) = simulation["more"].as_u64().filter(|more| *more > 0) {
+    if let more @ 1.. = simulation.more {
         lines.push(format!("and {more} more"));
     }
-    lines.push(escape(&times::format_times(text(&simulation["end_summary"]), show)));
+    lines.push(escape(&times::format_times(&simulation.end_summary, show)));
     lines.join("\n")
 }
 

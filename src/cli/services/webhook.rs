@@ -2,14 +2,16 @@
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Request, incidents};
+use pd_client::Request;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::webhook::{Header, Subscription, SubscriptionUpdate};
 use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::lookup;
-use crate::loose::{field, items, text};
-use crate::object::{Name, NamePart, Object, Removal, takes, title};
+use crate::object::{Name, NamePart, Object, Removal, takes, title, with_field};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -91,55 +93,55 @@ fn header(text: &str) -> Result<(String, String), String> {
     parts.ok_or_else(|| "expected a name and a value, such as 'X-Token: abc'".to_owned())
 }
 
-const COLUMNS: [Column; 6] = [
-    shrinking("DESCRIPTION", |it, _| field(it, "description")),
+const COLUMNS: [Column<Subscription>; 6] = [
+    shrinking("DESCRIPTION", |it, _| Cell::new(&it.description)),
     column("STATUS", |it, _| status(it)),
     column("FOR", |it, _| Cell::new(scope(it))),
-    shrinking("URL", |it, _| field(&it["delivery_method"], "url")),
-    column("ID", |it, _| field(it, "id")),
+    shrinking("URL", |it, _| Cell::new(&it.delivery_method.url)),
+    column("ID", |it, _| Cell::new(&it.head.id)),
     wide("EVENTS", |it, _| Cell::new(events(it))),
 ];
 
-const WEBHOOKS: Object = Object { describe: |it, _| describe(it), ..Object::new(Kind::Webhook, &COLUMNS) };
+const WEBHOOKS: Object<Subscription> =
+    Object { describe: |it, _| describe(it), ..Object::new(Kind::Webhook, &COLUMNS) };
 
-fn status(it: &Value) -> Cell {
-    match (it["active"].as_bool(), it["delivery_method"]["temporarily_disabled"].as_bool()) {
-        (Some(false), _) => Cell::new("disabled").tone(Tone::Faint),
-        (_, Some(true)) => Cell::new("failed").tone(Tone::Bad),
+fn status(it: &Subscription) -> Cell {
+    match (it.active, it.delivery_method.temporarily_disabled) {
+        (false, _) => Cell::new("disabled").tone(Tone::Faint),
+        (_, true) => Cell::new("failed").tone(Tone::Bad),
         _ => Cell::new("active").tone(Tone::Good),
     }
 }
 
-fn scope(it: &Value) -> String {
-    let filter = &it["filter"];
-    match text(&filter["type"]).strip_suffix("_reference") {
+fn scope(it: &Subscription) -> String {
+    match it.filter.kind.strip_suffix("_reference") {
         None | Some("account") => "all incidents".to_owned(),
-        Some(kind) => format!("{kind} {}", text(&filter["id"])),
+        Some(kind) => format!("{kind} {}", it.filter.id.as_deref().unwrap_or_default()),
     }
 }
 
-fn events(it: &Value) -> String {
-    let names = items(&it["events"]).map(|event| text(event).trim_start_matches("incident."));
+fn events(it: &Subscription) -> String {
+    let names = it.events.iter().map(|event| event.trim_start_matches("incident."));
     names.collect::<Vec<_>>().join(", ")
 }
 
-fn describe(it: &Value) -> String {
-    let method = &it["delivery_method"];
-    let name = Some(text(&it["description"])).filter(|name| !name.is_empty());
-    let mut told = format!("{}\n", title(&escape(name.unwrap_or_else(|| text(&it["id"])))));
-    let headers: Vec<&str> = items(&method["custom_headers"]).map(|it| text(&it["name"])).collect();
-    let state = match (it["active"].as_bool(), method["temporarily_disabled"].as_bool()) {
-        (Some(false), _) => "disabled",
-        (_, Some(true)) => "disabled for a day, because its receiver has failed",
+fn describe(it: &Subscription) -> String {
+    let method = &it.delivery_method;
+    let name = if it.description.is_empty() { &it.head.id } else { &it.description };
+    let mut told = format!("{}\n", title(&escape(name)));
+    let headers: Vec<&str> = method.custom_headers.iter().map(|header| header.name.as_str()).collect();
+    let state = match (it.active, method.temporarily_disabled) {
+        (false, _) => "disabled",
+        (_, true) => "disabled for a day, because its receiver has failed",
         _ => "active",
     };
     for (label, value) in [
         ("status", state.to_owned()),
-        ("url", text(&method["url"]).to_owned()),
+        ("url", method.url.clone()),
         ("for", scope(it)),
         ("events", events(it)),
         ("headers", headers.join(", ")),
-        ("id", text(&it["id"]).to_owned()),
+        ("id", it.head.id.clone()),
     ] {
         if !value.is_empty() {
             told += &format!("  {label:<8} {}\n", escape(&value));
@@ -155,15 +157,15 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Show(args) => WEBHOOKS.show(session, &args).await,
         Command::Enable(args) => change(session, &args, Method::POST, "/enable", json!({}), "enabled").await,
         Command::Disable(args) => {
-            let body = json!({"webhook_subscription": {"active": false}});
+            let body = json!(One(SubscriptionUpdate { active: Some(false), ..Default::default() }));
             change(session, &args, Method::PUT, "", body, "disabled").await
         }
         Command::Ping(args) => ping(session, &args).await,
         Command::Delete(args) => {
-            let what = |it: &Value| format!("delete the webhook subscription {}", escape(text(&it["id"])));
+            let what = |it: &Subscription| format!("delete the webhook subscription {}", escape(&it.head.id));
             match WEBHOOKS.remove(session, &args, what).await? {
                 Some(gone) => {
-                    WEBHOOKS.print(session, &gone, |_| format!("deleted {}", escape(text(&gone["id"]))))
+                    WEBHOOKS.print(session, &gone, |_| format!("deleted {}", escape(&gone.head.id)))
                 }
                 None => Ok(Exit::Ok),
             }
@@ -175,31 +177,30 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let of = args.service.map(|name| (Kind::Service, name)).or(args.team.map(|name| (Kind::Team, name)));
     let filter = match &of {
-        Some((kind, name)) => crate::loose::reference(*kind, lookup::id(&client, *kind, name).await?),
+        Some((kind, name)) => json!(ReferenceInput::new(*kind, lookup::id(&client, *kind, name).await?)),
         None => json!({"type": "account_reference"}),
     };
-    let header = |(name, value): &(String, String)| json!({"name": name, "value": value});
-    let headers: Vec<Value> = args.header.iter().map(header).collect();
+    let headers: Vec<_> = args.header.into_iter().map(|(name, value)| Header { name, value }).collect();
     let what = format!("send events to {}", escape(&args.receiver));
-    let mut body = json!({"webhook_subscription": {
+    let mut new = json!({
         "type": "webhook_subscription",
         "description": args.description,
         "delivery_method": {"type": "http_delivery_method", "url": args.receiver, "custom_headers": headers},
         "filter": filter,
-    }});
+    });
     if !args.event.is_empty() {
         let events: Vec<String> = args.event.iter().map(|event| full_name(event)).collect();
-        body["webhook_subscription"]["events"] = events.into();
+        new = with_field(&new, "events", &events);
     }
     let kind = Kind::Webhook.names();
-    if let Some(exit) = args.dry.report(session, kind.singular, &body[kind.singular], &what)? {
+    if let Some(exit) = args.dry.report(session, kind.singular, &new, &what)? {
         return Ok(exit);
     }
-    let made =
-        incidents::submit(&client, Method::POST, &format!("/{}", kind.plural), body, kind.singular).await?;
-    let secret = text(&made["delivery_method"]["secret"]);
-    WEBHOOKS
-        .print(session, &made, |_| format!("id {}\nsecret {}", escape(text(&made["id"])), escape(secret)))?;
+    let made = client
+        .submit::<Subscription>(Method::POST, &format!("/{}", kind.plural), json!({kind.singular: new}))
+        .await?;
+    let secret = made.delivery_method.secret.as_deref().unwrap_or_default();
+    WEBHOOKS.print(session, &made, |_| format!("id {}\nsecret {}", escape(&made.head.id), escape(secret)))?;
     if session.out.is_text() && !session.out.is_quiet() {
         session.out.note("the secret signs the events; it is not shown again");
     }
@@ -227,17 +228,16 @@ async fn change(
     let client = session.client().await?;
     let kind = Kind::Webhook.names();
     let id = lookup::id(&client, Kind::Webhook, &args.name).await?;
-    let it = incidents::submit(&client, method, &format!("/{}/{id}{path}", kind.plural), body, kind.singular)
-        .await?;
+    let it = client.submit::<Subscription>(method, &format!("/{}/{id}{path}", kind.plural), body).await?;
     WEBHOOKS.print(session, &it, |_| format!("{done} {}", escape(&id)))
 }
 
 async fn ping(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let it = crate::loose::find(&client, Kind::Webhook, &args.name).await?;
-    let path = format!("/{}/{}/ping", Kind::Webhook.names().plural, text(&it["id"]));
+    let it = lookup::find_as::<Subscription>(&client, Kind::Webhook, &args.name).await?;
+    let path = format!("/{}/{}/ping", Kind::Webhook.names().plural, &it.head.id);
     client.send(&Request::command(Method::POST, path, json!({})).with_key(session.fresh_key())).await?;
     WEBHOOKS.print(session, &it, |_| {
-        format!("a test message is on its way to {}", escape(text(&it["delivery_method"]["url"])))
+        format!("a test message is on its way to {}", escape(&it.delivery_method.url))
     })
 }

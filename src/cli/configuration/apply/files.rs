@@ -10,7 +10,6 @@ use pd_wire::configuration::{self, Configuration};
 use serde_json::{Value, json};
 
 use crate::error::CliError;
-use crate::loose::{items, text};
 
 /// Limits of the number of files, and of their total size in bytes.
 const FILES_MAX: usize = 1_000;
@@ -82,7 +81,7 @@ impl Files {
         self.origins.extend(named.into_iter().map(|name| (name, origin.to_owned())));
         for (kind, objects) in part.as_object().into_iter().flatten() {
             let all = self.lists.entry(kind.clone()).or_default();
-            all.extend(items(objects).cloned());
+            all.extend(objects.as_array().into_iter().flatten().cloned());
         }
         Ok(())
     }
@@ -222,13 +221,10 @@ fn toml_to_json(value: toml::Value) -> Value {
 fn names(part: &Value) -> Vec<String> {
     let named = |(kind, field): (Kind, Option<&str>)| {
         let kind = kind.names().plural;
-        match field {
-            Some(field) => {
-                items(&part[kind]).map(|it| format!("{kind}[\"{}\"]", text(&it[field]).trim())).collect()
-            }
-            None if part[kind].is_array() => vec![kind.to_owned()],
-            None => Vec::new(),
-        }
+        let Some(objects) = part[kind].as_array() else { return Vec::new() };
+        let Some(field) = field else { return vec![kind.to_owned()] };
+        let names = objects.iter().filter_map(|object| object[field].as_str());
+        names.map(|name| format!("{kind}[\"{}\"]", name.trim())).collect()
     };
     configuration::kinds().flat_map(named).collect()
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use pd_base::time::Timestamp;
+use pd_wire::rest::audit::Record;
 use serde_json::{Map, Value};
 
-use crate::loose::{items, text};
 use crate::output::escape;
 use crate::time_args;
 
@@ -27,15 +27,15 @@ struct FieldChange {
 
 /// `layers[0].users: P1A2B3C -> P4D5E6F`, a line for each changed part of an update. Nothing for created and deleted
 /// objects: all of their fields would be too much.
-pub(super) fn lines(record: &Value, width: usize) -> Vec<String> {
-    if text(&record["action"]) != "update" {
+pub(super) fn lines(record: &Record, width: usize) -> Vec<String> {
+    if record.action != "update" {
         return Vec::new();
     }
     let mut lines = Vec::new();
-    for field in items(&record["details"]["fields"]) {
-        let side = |name: &str| field[name].as_str().map(read);
+    for field in &record.details.fields {
+        let [before, after] = [&field.before_value, &field.value].map(|it| it.as_deref().map(read));
         let mut leaves = Vec::new();
-        compare(text(&field["name"]), side("before_value").as_ref(), side("value").as_ref(), &mut leaves);
+        compare(&field.name, before.as_ref(), after.as_ref(), &mut leaves);
         let more = leaves.len().saturating_sub(LINES_MAX);
         lines.extend(leaves.iter().take(LINES_MAX).map(|leaf| leaf.line(width)));
         if more > 0 {
@@ -161,9 +161,14 @@ fn excerpt(text: &str, same: usize, room: usize) -> String {
 
 #[cfg(test)]
 mod tests {
+    use pd_wire::tolerant;
     use serde_json::json;
 
     use super::*;
+
+    fn lines(record: &Value, width: usize) -> Vec<String> {
+        super::lines(&tolerant::read(record).expect("a record has no enums"), width)
+    }
 
     #[test]
     fn each_part_that_is_another_is_told_on_a_line() {

@@ -4,12 +4,14 @@ use http::Method;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_client::{Client, Request};
-use serde_json::{Value, json};
+use pd_wire::rest::schedule::{OverridesCreate, Schedule};
+use pd_wire::rest::user::User;
+use serde_json::json;
 
-use super::{DEFAULT_RANGE, ScheduleZoneArgs};
+use super::{DEFAULT_RANGE, ScheduleZoneArgs, new_override};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::loose::{items, text};
+use crate::lookup;
 use crate::output::escape;
 use crate::session::Session;
 
@@ -48,13 +50,13 @@ pub(super) struct Swap {
 
 pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exit> {
     let (client, now) = (session.client().await?, session.now());
-    let schedule = crate::loose::find(&client, Kind::Schedule, &args.schedule).await?;
-    let (clock, path) = (args.clock.clock(&schedule, now)?, format!("/schedules/{}", text(&schedule["id"])));
+    let schedule = lookup::find_as::<Schedule>(&client, Kind::Schedule, &args.schedule).await?;
+    let (clock, path) = (args.clock.clock(&schedule, now)?, format!("/schedules/{}", &schedule.head.id));
     let (one, other) = (
-        crate::loose::find(&client, Kind::User, &args.user).await?,
-        crate::loose::find(&client, Kind::User, &args.with).await?,
+        lookup::find_as::<User>(&client, Kind::User, &args.user).await?,
+        lookup::find_as::<User>(&client, Kind::User, &args.with).await?,
     );
-    if one["id"] == other["id"] {
+    if one.head.id == other.head.id {
         return Err(
             CliError::usage("both shifts are of the same user", "name somebody else with --with").into()
         );
@@ -64,22 +66,19 @@ pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exi
         shift(&client, &path, &other, args.their.map_or(Ok(first.1), |typed| clock.parse_start(&typed))?)
             .await?;
     let swapped = [(&other, first), (&one, second)];
-    let overrides = swapped.map(|(user, (start, end))| {
-        let user = crate::loose::reference(Kind::User, user["id"].clone());
-        json!({"start": start.max(now).to_iso(), "end": end.to_iso(), "user": user})
-    });
+    let overrides = swapped.map(|(user, (start, end))| new_override(user, start.max(now), end));
     let lines = swapped
         .map(|(user, (start, end))| {
-            format!("\n  {} {}", escape(text(&user["name"])), clock.format_span(start.max(now), end))
+            format!("\n  {} {}", escape(&user.name), clock.format_span(start.max(now), end))
         })
         .concat();
-    let body = json!({"overrides": overrides});
+    let body = OverridesCreate { one: None, many: Some(overrides.into()) };
     if let Some(exit) = args.dry.report(session, "swap", &body, &format!("put on call:{lines}"))? {
         return Ok(exit);
     }
     client
         .send(
-            &Request::command(Method::POST, format!("{path}/swaps"), body.clone())
+            &Request::command(Method::POST, format!("{path}/swaps"), json!(body))
                 .with_key(session.fresh_key()),
         )
         .await?;
@@ -91,24 +90,21 @@ pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exi
 async fn shift(
     client: &Client,
     path: &str,
-    user: &Value,
+    user: &User,
     at: Timestamp,
 ) -> anyhow::Result<(Timestamp, Timestamp)> {
     let request = Request::get(path)
         .with("since", at.to_iso())
         .with("until", at.plus(DEFAULT_RANGE).to_iso())
         .with("overflow", "true");
-    let schedule = client.fetch(&request, "schedule").await?;
-    let found = items(&schedule["final_schedule"]["rendered_schedule_entries"])
-        .find(|it| it["user"]["id"] == user["id"]);
-    found
-        .and_then(|it| Timestamp::parse(text(&it["start"])).zip(Timestamp::parse(text(&it["end"]))))
+    let schedule = client.one::<Schedule>(&request).await?;
+    let mut entries = schedule.final_schedule.iter().flat_map(|it| &it.rendered_schedule_entries);
+    entries
+        .find(|entry| entry.user.id == user.head.id)
+        .and_then(|entry| Timestamp::parse(&entry.start).zip(Timestamp::parse(entry.end.as_deref()?)))
         .ok_or_else(|| {
-            let message = format!(
-                "{} has no shift to swap in the 90 days from {}",
-                escape(text(&user["name"])),
-                at.to_iso()
-            );
+            let message =
+                format!("{} has no shift to swap in the 90 days from {}", escape(&user.name), at.to_iso());
             CliError::not_found(message, "`pd override create` covers a shift without one in return").into()
         })
 }

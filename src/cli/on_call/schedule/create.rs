@@ -11,7 +11,6 @@ use crate::configuration::{apply, export};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::lookup;
-use crate::loose::text;
 use crate::output::escape;
 use crate::services::maintenance;
 use crate::session::Session;
@@ -112,13 +111,13 @@ pub(super) async fn create(session: &mut Session, args: Create) -> anyhow::Resul
 pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyhow::Result<Exit> {
     let (LayerCommand::Add { named, .. } | LayerCommand::Remove(named)) = &command;
     let client = session.client().await?;
-    let found = crate::loose::find(&client, Kind::Schedule, &named.schedule).await?;
+    let found = lookup::find(&client, Kind::Schedule, &named.schedule).await?;
     let schedule = export::current(&client)
         .await?
         .schedules
         .into_iter()
         .flatten()
-        .find(|it| it.name == text(&found["name"]));
+        .find(|it| found.name.as_ref() == Some(&it.name));
     let mut schedule = schedule.ok_or_else(|| CliError::failed("the schedule was deleted just now"))?;
     let (name, hint) = (escape(&named.name), "`pd schedule show` has its layers");
     match (&command, schedule.layers.iter().position(|it| it.name.eq_ignore_ascii_case(&named.name))) {

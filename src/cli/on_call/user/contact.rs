@@ -4,13 +4,16 @@ use std::time::Duration;
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::Request;
-use serde_json::{Value, json};
+use pd_client::{Request, Typed};
+use pd_wire::rest::contact_card::ContactCard;
+use pd_wire::rest::contact_method::{ContactHealth, ContactMethod, Verification};
+use pd_wire::rest::envelope::One;
+use serde::Serialize;
+use serde_json::json;
 
 use super::describe_contact_method;
 use crate::error::Exit;
 use crate::lookup;
-use crate::loose::{field, items, text};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking};
 use crate::session::Session;
 
@@ -68,12 +71,21 @@ Examples:
 #[command(after_long_help = CARD_EXAMPLES)]
 pub(super) struct Card {}
 
-const COLUMNS: [Column; 5] = [
-    column("RESULT", |it, _| Cell::new(text(&it["result"])).tone(tone(text(&it["result"])))),
-    shrinking("CONTACT METHOD", |it, _| field(it, "address")),
-    column("LABEL", |it, _| field(it, "label")),
-    shrinking("REASON", |it, _| field(it, "reason")),
-    column("ID", |it, _| field(it, "id")),
+#[derive(Serialize)]
+struct TestResult {
+    #[serde(flatten)]
+    method: Typed<ContactMethod>,
+    /// `sent`, `failed`, `unconfirmed` or `pending`.
+    result: String,
+    reason: String,
+}
+
+const COLUMNS: [Column<TestResult>; 5] = [
+    column("RESULT", |it, _| Cell::new(&it.result).tone(tone(&it.result))),
+    shrinking("CONTACT METHOD", |it, _| Cell::new(&it.method.address)),
+    column("LABEL", |it, _| Cell::new(&it.method.label)),
+    shrinking("REASON", |it, _| Cell::new(&it.reason)),
+    column("ID", |it, _| Cell::new(&it.method.head.id)),
 ];
 
 fn tone(result: &str) -> Tone {
@@ -89,65 +101,65 @@ pub(crate) async fn test(session: &mut Session, args: Test) -> anyhow::Result<Ex
     let client = session.client().await?;
     let user = lookup::id(&client, Kind::User, args.user.as_deref().unwrap_or("me")).await?;
     let request = Request::command(Method::POST, format!("/users/{user}/test_messages"), json!({}));
-    let before = client.fetch(&request.with_key(session.fresh_key()), "contact_methods").await?;
-    let mut open: Vec<Value> = items(&before).cloned().collect();
+    let mut open = client.many::<ContactMethod>(&request.with_key(session.fresh_key())).await?;
     let began = session.clock().monotonic();
     let list = Request::get(format!("/users/{user}/contact_methods"));
     let mut results = Vec::new();
     while !open.is_empty() && session.clock().monotonic().saturating_sub(began) < RESULT_TIMEOUT {
         session.clock().sleep(POLL_INTERVAL).await;
-        let methods = client.fetch(&list, "contact_methods").await?;
-        for method in items(&methods) {
-            let known = open.iter().position(|old| old["id"] == method["id"] && has_news(old, method));
+        for method in client.many::<ContactMethod>(&list).await? {
+            let known = open
+                .iter()
+                .position(|old| old.head.id == method.head.id && has_news(&old.health, &method.health));
             if let Some(known) = known {
                 open.remove(known);
-                let (result, reason) = (text(&method["last_result"]), text(&method["last_failure"]));
-                results.push(report(session, method, result, reason)?);
+                let result = method.health.last_result.clone().unwrap_or_default();
+                let reason = method.health.last_failure.clone().unwrap_or_default();
+                results.push(report(session, TestResult { method, result, reason })?);
             }
         }
     }
-    for method in &open {
-        let reason = "no result within a minute; `pd user show` has it later";
-        results.push(report(session, method, "pending", reason)?);
+    for method in open {
+        let reason = "no result within a minute; `pd user show` has it later".to_owned();
+        results.push(report(session, TestResult { method, result: "pending".to_owned(), reason })?);
     }
     if !session.out.is_prose() {
         let now = session.now();
         session.out.list("contact_method", &results, &COLUMNS, now)?;
     }
-    let is_sent = |method: &&Value| method["result"] == "sent";
-    if session.out.is_text() && results.iter().filter(is_sent).any(|method| method["unverified"] == true) {
+    results.retain(|tested| tested.result == "sent");
+    if session.out.is_text() && results.iter().any(|sent| sent.method.health.unverified) {
         // Without it, the code would be tried for the token's user.
         let whose = if args.user.is_some() { format!(" --user {user}") } else { String::new() };
         session.out.note(&format!(
             "confirm a new contact method with the code in its message: pd user verify CODE{whose}"
         ));
     }
-    Ok(if results.iter().any(|method| is_sent(&method)) { Exit::Ok } else { Exit::Failed })
+    Ok(if results.is_empty() { Exit::Failed } else { Exit::Ok })
 }
 
 /// Whether a result was recorded since.
-pub(crate) fn has_news(before: &Value, after: &Value) -> bool {
-    ["last_sent_at", "last_failed_at"].iter().any(|name| before[name] != after[name])
+pub(crate) fn has_news(before: &ContactHealth, after: &ContactHealth) -> bool {
+    before.last_sent_at != after.last_sent_at || before.last_failed_at != after.last_failed_at
 }
 
-/// The contact method with its result, which is printed at once for people.
-fn report(session: &mut Session, method: &Value, result: &str, reason: &str) -> anyhow::Result<Value> {
+/// People see each result at once.
+fn report(session: &mut Session, tested: TestResult) -> anyhow::Result<TestResult> {
     if session.out.is_prose() {
+        let TestResult { method, result, reason } = &tested;
         let reason = if reason.is_empty() { String::new() } else { format!(": {}", escape(reason)) };
         let result = tone(result).paint(&format!("{:<12}", escape(result)));
         session.out.text(&format!("{result}{}{reason}", describe_contact_method(method)))?;
     }
-    let mut reported = method.clone();
-    (reported["result"], reported["reason"]) = (result.into(), reason.into());
-    Ok(reported)
+    Ok(tested)
 }
 
 pub(super) async fn verify(session: &mut Session, args: Verify) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let user = lookup::id(&client, Kind::User, args.user.as_deref().unwrap_or("me")).await?;
-    let body = json!({"verification": {"code": args.code}});
+    let body = json!(One(Verification { code: args.code }));
     let request = Request::command(Method::POST, format!("/users/{user}/verifications"), body);
-    let method = client.fetch(&request.with_key(session.fresh_key()), "contact_method").await?;
+    let method = client.one::<ContactMethod>(&request.with_key(session.fresh_key())).await?;
     let now = session.now();
     session.out.object(
         "contact_method",
@@ -160,17 +172,17 @@ pub(super) async fn verify(session: &mut Session, args: Verify) -> anyhow::Resul
 
 pub(super) async fn card(session: &mut Session, _: Card) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let card = client.fetch(&Request::get("/contact_card"), "contact_card").await?;
+    let card = client.one::<ContactCard>(&Request::get("/contact_card")).await?;
     if !session.out.is_prose() {
         let now = session.now();
         session.out.object("contact_card", &card, |_| String::new(), now)?;
         return Ok(Exit::Ok);
     }
-    session.out.write_foreign(text(&card["vcard"]).as_bytes())?;
-    if items(&card["senders"]).next().is_none() {
+    session.out.write_foreign(card.vcard.as_bytes())?;
+    if card.senders.is_empty() {
         session.out.note("no provider with a telephone number or a mail address is configured");
     } else {
-        session.out.note(&format!("on your telephone, open {}", escape(text(&card["url"]))));
+        session.out.note(&format!("on your telephone, open {}", escape(&card.url)));
     }
     Ok(Exit::Ok)
 }
@@ -181,11 +193,16 @@ mod tests {
 
     #[test]
     fn only_a_new_result_counts() {
-        let old = json!({"last_result": "sent", "last_sent_at": "2026-01-05T07:00:00.000Z"});
-        let again = json!({"last_result": "sent", "last_sent_at": "2026-01-05T07:00:01.000Z"});
-        let failed = json!({"last_result": "failed", "last_sent_at": "2026-01-05T07:00:00.000Z",
-            "last_failed_at": "2026-01-05T07:00:01.000Z"});
+        let at = |second: u8| Some(format!("2026-01-05T07:00:0{second}.000Z"));
+        let old = ContactHealth {
+            last_result: Some("sent".to_owned()),
+            last_sent_at: at(0),
+            ..ContactHealth::default()
+        };
+        let again = ContactHealth { last_sent_at: at(1), ..old.clone() };
+        let failed =
+            ContactHealth { last_result: Some("failed".to_owned()), last_failed_at: at(1), ..old.clone() };
         assert_eq!([&old, &again, &failed].map(|new| has_news(&old, new)), [false, true, true]);
-        assert!(has_news(&json!({}), &old));
+        assert!(has_news(&ContactHealth::default(), &old));
     }
 }

@@ -4,19 +4,23 @@ use std::time::Duration;
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Client, Request};
+use pd_client::{Client, Request, Typed};
 use pd_domain::channel::Channel;
 use pd_import::layers;
-use pd_wire::configuration as file;
-use pd_wire::configuration::Configuration;
-use serde_json::{Value, json};
+use pd_wire::configuration::{self as file, Configuration};
+use pd_wire::rest::contact_method::ContactMethod;
+use pd_wire::rest::incident::Urgency;
+use pd_wire::rest::notification_rule::{NotificationRule, NotificationRuleUpdate};
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::user::User;
+use serde::Serialize;
+use serde_json::json;
 
-use super::{describe_contact_method, occasion};
+use super::{describe_contact_method, page_occasion};
 use crate::configuration::{apply, export};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::lookup;
-use crate::loose::{items, text};
 use crate::output::escape;
 use crate::session::Session;
 use crate::time_args::length;
@@ -90,12 +94,14 @@ pub(super) async fn contact(session: &mut Session, command: Contact) -> anyhow::
                 Edit::new(session, &of, "contact_method").await?,
                 label.unwrap_or_else(|| channel.name().to_owned()),
             );
-            let new = json!({"type": channel.spec().contact_type, "address": address, "label": label});
-            edit.submit(session, &new, &describe_contact_method(&new)).await?;
+            let new = Typed::<ContactMethod>::read(
+                json!({"type": channel.spec().contact_type, "address": address, "label": label}),
+            )?;
+            edit.submit(session, None, &new, &describe_contact_method(&new)).await?;
             if !of.dry.is_set() && session.out.is_prose() {
                 session.out.note(&escape(&format!(
                     "to be paged by it: pd user rule add {} '{label}'",
-                    text(&edit.user["email"])
+                    &edit.user.email
                 )));
             }
             let line =
@@ -105,7 +111,7 @@ pub(super) async fn contact(session: &mut Session, command: Contact) -> anyhow::
         Contact::Remove { of, method } => {
             let edit = Edit::new(session, &of, "contact_method").await?;
             let method = edit.method(&method)?;
-            edit.submit(session, method, &describe_contact_method(method)).await
+            edit.submit(session, Some(&method.head.id), method, &describe_contact_method(method)).await
         }
     }
 }
@@ -117,20 +123,30 @@ pub(super) async fn rule(session: &mut Session, command: Rule) -> anyhow::Result
         return Err(CliError::usage("--after is not whole minutes", "give a time such as 5m").into());
     }
     let method = edit.method(&args.method)?;
-    let mut new = json!({"type": "assignment_notification_rule", "urgency": args.urgency});
-    (new["start_delay_in_minutes"], new["contact_method"]) =
-        (json!(seconds / 60), json!({"id": method["id"], "type": method["type"]}));
-    let what = format!("the rule `{}: {}`", occasion(&new), describe_contact_method(method));
-    let known = items(&edit.user["notification_rules"])
-        .find(|it| it["contact_method"]["id"] == method["id"] && occasion(it) == occasion(&new));
+    let occasion = page_occasion(&args.urgency, seconds / 60);
+    let what = format!("the rule `{occasion}: {}`", describe_contact_method(method));
+    let known = edit.user.embedded::<NotificationRule>()?.into_iter().find(|rule| {
+        rule.contact_method.id == method.head.id
+            && rule.urgency.as_str() == args.urgency
+            && rule.start_delay_in_minutes == seconds / 60
+    });
     let hint = "`pd user show` lists the rules";
     match (&command, known) {
         (Rule::Add(_), Some(_)) => Err(CliError::usage(format!("{what} exists already"), hint).into()),
         (Rule::Remove(_), None) => Err(CliError::not_found(format!("{what} does not exist"), hint).into()),
-        (Rule::Remove(_), Some(known)) => edit.submit(session, known, &what).await,
+        (Rule::Remove(_), Some(known)) => edit.submit(session, Some(&known.head.id), &known, &what).await,
         (Rule::Add(_), None) => {
-            edit.submit(session, &new, &what).await?;
-            let contact_method = format!("{} {}", channel_name(method), text(&method["address"]));
+            let new = NotificationRuleUpdate {
+                kind: Some("assignment_notification_rule".to_owned()),
+                start_delay_in_minutes: Some(seconds / 60),
+                urgency: Some(if args.urgency == "low" { Urgency::Low } else { Urgency::High }),
+                contact_method: Some(ReferenceInput {
+                    id: method.head.id.clone(),
+                    kind: Some(method.head.kind.clone()),
+                }),
+            };
+            edit.submit(session, None, &new, &what).await?;
+            let contact_method = format!("{} {}", channel_name(method), &method.address);
             let line = file::NotificationRule {
                 urgency: args.urgency.clone(),
                 contact_method,
@@ -142,14 +158,15 @@ pub(super) async fn rule(session: &mut Session, command: Rule) -> anyhow::Result
     }
 }
 
-fn channel_name(method: &Value) -> &'static str {
-    Channel::of_contact_type(text(&method["type"])).map_or("", Channel::name)
+fn channel_name(method: &ContactMethod) -> &'static str {
+    Channel::of_contact_type(&method.head.kind).map_or("", Channel::name)
 }
 
 /// A change of one of a user's lists.
 struct Edit {
     client: Client,
-    user: Value,
+    user: Typed<User>,
+    methods: Vec<Typed<ContactMethod>>,
     kind: &'static str,
     dry: DryRun,
 }
@@ -158,24 +175,20 @@ impl Edit {
     async fn new(session: &mut Session, of: &Whose, kind: &'static str) -> anyhow::Result<Self> {
         let client = session.client().await?;
         let request = Request::get(format!("/users/{}", lookup::id(&client, Kind::User, &of.user).await?));
-        let user = client
-            .fetch(
-                &request.with("include[]", "contact_methods").with("include[]", "notification_rules"),
-                "user",
-            )
-            .await?;
-        Ok(Self { client, user, kind, dry: of.dry })
+        let request = request.with("include[]", "contact_methods").with("include[]", "notification_rules");
+        let user = client.one::<User>(&request).await?;
+        Ok(Self { client, methods: user.embedded()?, user, kind, dry: of.dry })
     }
 
-    fn method(&self, name: &str) -> Result<&Value, CliError> {
-        let all = || items(&self.user["contact_methods"]);
-        let fits = |it: &&Value| {
-            [channel_name(it), text(&it["label"]), text(&it["address"]), text(&it["id"])]
+    fn method(&self, name: &str) -> Result<&Typed<ContactMethod>, CliError> {
+        let all = || self.methods.iter();
+        let fits = |it: &&Typed<ContactMethod>| {
+            [channel_name(it), &it.label, &it.address, &it.head.id]
                 .iter()
                 .any(|it| it.eq_ignore_ascii_case(name))
         };
         let known: Vec<_> =
-            all().map(|it| format!("{} {}", escape(text(&it["id"])), describe_contact_method(it))).collect();
+            all().map(|it| format!("{} {}", escape(&it.head.id), describe_contact_method(it))).collect();
         match all().filter(fits).collect::<Vec<_>>()[..] {
             [one] => Ok(one),
             [] => Err(CliError::not_found(
@@ -189,11 +202,16 @@ impl Edit {
         }
     }
 
-    /// Removes what has an id, and adds what has none.
-    async fn submit(&self, session: &mut Session, it: &Value, what: &str) -> anyhow::Result<Exit> {
-        let (path, who) =
-            (format!("/users/{}/{}s", text(&self.user["id"]), self.kind), escape(text(&self.user["name"])));
-        let (verb, done, request) = match it["id"].as_str() {
+    /// Removes the object with this id; without one, adds the object.
+    async fn submit(
+        &self,
+        session: &mut Session,
+        id: Option<&str>,
+        it: &impl Serialize,
+        what: &str,
+    ) -> anyhow::Result<Exit> {
+        let (path, who) = (format!("/users/{}/{}s", &self.user.head.id, self.kind), escape(&self.user.name));
+        let (verb, done, request) = match id {
             Some(id) => {
                 ("remove", "removed", Request::command(Method::DELETE, format!("{path}/{id}"), json!({})))
             }
@@ -205,7 +223,7 @@ impl Edit {
         let (answer, now) = (self.client.send(&request.with_key(session.fresh_key())).await?, session.now());
         session.out.object(
             self.kind,
-            answer.field(self.kind).as_ref().unwrap_or(it),
+            &answer.field(self.kind).unwrap_or_else(|_| json!(it)),
             |_| format!("{done} for {who}: {what}"),
             now,
         )?;
@@ -224,7 +242,7 @@ impl Edit {
                 .users
                 .into_iter()
                 .flatten()
-                .find(|it| self.user["email"] == it.email)
+                .find(|it| self.user.email == it.email)
         {
             change(&mut user);
             apply::print_lines(

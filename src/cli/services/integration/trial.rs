@@ -9,13 +9,12 @@ use pd_base::details::Details;
 use pd_base::integration::IntegrationKind;
 use pd_client::Request;
 use pd_senders::Translator;
-use pd_wire::rest::integration::Integration;
-use serde::Deserialize as _;
+use pd_wire::rest::event_rule::{Route, RouteTest};
 use serde_json::{Value, json};
 
 use super::{KindParser, Named, find, kind_of, read_settings};
 use crate::error::{CliError, Exit};
-use crate::loose::{items, text};
+use crate::object::with_field;
 use crate::output::escape;
 use crate::session::Session;
 
@@ -59,9 +58,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let mut server = None;
     if let Some((service, integration)) = args.service.zip(args.integration) {
         let client = session.client().await?;
-        let found = find(&client, &Named { service, integration }).await?;
-        let stored = Integration::deserialize(&found)?;
-        (kind, settings) = (kind_of(&found), settings.or(stored.settings));
+        let stored = find(&client, &Named { service, integration }).await?.into_inner();
+        (kind, settings) = (kind_of(&stored), settings.or(stored.settings));
         server = Some((client, stored.integration_key));
     }
     let translator =
@@ -69,11 +67,10 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let mut result = translator.preview(kind, &body);
     if let Some((client, key)) = server {
         for event in result["events"].as_array_mut().into_iter().flatten() {
-            let mut keyed = event.clone();
-            keyed["routing_key"] = key.as_str().into();
-            let request = Request::command(Method::POST, "/event_rules/test", json!({"event": keyed}));
-            event["outcome"] =
-                client.fetch(&Request { repeatable: true, ..request }, "route").await?["summary"].take();
+            let test = RouteTest { event: with_field(event, "routing_key", &key) };
+            let request = Request::command(Method::POST, "/event_rules/test", json!(test));
+            let route = client.one::<Route>(&Request { repeatable: true, ..request }).await?;
+            *event = with_field(event, "outcome", &route.summary);
         }
     }
     let now = session.now();
@@ -92,11 +89,16 @@ fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// An event may be what its sender wrote, unchecked: no type fits it.
 fn describe(result: &Value) -> String {
     let mut lines = Vec::new();
-    for event in items(&result["events"]) {
+    for event in result["events"].as_array().into_iter().flatten() {
         let payload = &event["payload"];
-        lines.push(format!("{}: {}", text(&event["event_action"]), text(&payload["summary"])));
+        lines.push(
+            [&event["event_action"], &payload["summary"]]
+                .map(|it| it.as_str().unwrap_or_default())
+                .join(": "),
+        );
         let fields = ["severity", "source", "component", "group", "class"].map(|name| (name, &payload[name]));
         let fields =
             [("outcome", &event["outcome"]), ("dedup key", &event["dedup_key"])].into_iter().chain(fields);
