@@ -53,7 +53,7 @@ pub struct Shift {
 }
 
 impl Shift {
-    pub fn of(start: &Value, end: &Value, user: &str) -> Option<Self> {
+    pub(crate) fn of(start: &Value, end: &Value, user: &str) -> Option<Self> {
         Self::parse(json::text(start), json::text(end), user)
     }
 

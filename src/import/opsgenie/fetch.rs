@@ -120,7 +120,7 @@ struct Api<'a>(&'a Client);
 
 impl Api<'_> {
     async fn list(&self, path: &str) -> Result<Vec<Value>, Error> {
-        Ok(items(&self.0.fetch(&Request::get(path), "data").await?)
+        Ok(items(&self.0.send(&Request::get(path)).await?.field("data")?)
             .filter(|it| it.is_object())
             .cloned()
             .collect())

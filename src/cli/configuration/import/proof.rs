@@ -2,16 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_client::{Client, Request};
 use pd_import::proof::{PROVED_FOR, Rendered, differences};
 use pd_import::{ImportedOverride, Shift, TranslatedAccount};
-use serde_json::Value;
+use pd_wire::rest::schedule::{Schedule, Subschedule};
 
-use super::overrides::ids_by_field;
+use super::overrides::Ids;
 use crate::incidents::view::count_of;
-use crate::loose::{items, text};
 use crate::output::{Tone, escape};
 use crate::session::Session;
 
@@ -25,12 +23,13 @@ pub(super) async fn prove(
     if account.schedules.is_empty() {
         return Ok(true);
     }
-    let (schedules, users) = (
-        ids_by_field(client, Kind::Schedule, "name").await?,
-        ids_by_field(client, Kind::User, "email").await?,
-    );
+    let Ids { schedules, users } = Ids::read(client).await?;
     let emails: BTreeMap<_, _> = users.iter().map(|(email, id)| (id.as_str(), email.as_str())).collect();
-    let shift = |it: &Value| Shift::of(&it["start"], &it["end"], emails.get(text(&it["user"]["id"]))?);
+    let shifts = |part: Option<Subschedule>| {
+        let entries = part.into_iter().flat_map(|part| part.rendered_schedule_entries);
+        entries
+            .filter_map(|entry| Shift::parse(&entry.start, &entry.end?, emails.get(entry.user.id.as_str())?))
+    };
     // Overrides that had begun have started anew just now, by the server's clock.
     let range =
         session.now().plus(std::time::Duration::from_secs(60)).whole_second()..read_at.plus(PROVED_FOR);
@@ -44,12 +43,12 @@ pub(super) async fn prove(
             let request = Request::get(format!("/schedules/{id}"))
                 .with("since", range.start.to_iso())
                 .with("until", range.end.to_iso());
-            let schedule = client.fetch(&request, "schedule").await?;
-            let shifts = |part: &str| items(&schedule[part]["rendered_schedule_entries"]).filter_map(shift);
+            let schedule = client.one::<Schedule>(&request).await?.into_inner();
             let imported: Vec<_> = account.overrides.iter().filter(|it| it.schedule == *name).collect();
-            here.shifts.extend(shifts("final_schedule"));
+            here.shifts.extend(shifts(schedule.final_schedule));
             here.other_overrides.extend(
-                shifts("overrides_subschedule").filter(|shift| !imported.iter().any(|it| brought(it, shift))),
+                shifts(schedule.overrides_subschedule)
+                    .filter(|shift| !imported.iter().any(|it| brought(it, shift))),
             );
         }
         let found = differences(source, &here, &range, |user| users.contains_key(user));
