@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt as _;
 use std::time::Duration;
 
+use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::rig::disk_faults::DiskFaults;
 use pd_kit::rig::http::Response;
 use pd_kit::rig::load::{Load, SentEvent};
@@ -20,8 +21,7 @@ const SENDERS: usize = 3;
 /// How often the disk becomes read-only under load.
 const CHANGES: usize = 6;
 
-fn world(config: &str) -> (Fixture, DiskFaults) {
-    let mut world = Fixture::prepare(config);
+fn start(mut world: Fixture) -> (Fixture, DiskFaults) {
     let switch = DiskFaults::install(&mut world.rig);
     world.rig.up();
     world.add_contact_methods();
@@ -63,7 +63,7 @@ fn assert_reason(answer: &Response) {
 
 #[test]
 fn a_disk_that_turns_read_only_refuses_shows_and_recovers() {
-    let (mut world, switch) = world("");
+    let (mut world, switch) = start(Fixture::prepare(""));
     let mut sent = Vec::new();
     for number in 0..20 {
         assert_eq!(world.trigger(&mut sent, &format!("before-{number}")).status, 202);
@@ -131,7 +131,7 @@ impl Fixture {
 #[test]
 fn a_disk_that_turns_read_only_under_load_loses_nothing() {
     let mut chance = Rng::new(seed("read-only under load"));
-    let (mut world, switch) = world("");
+    let (mut world, switch) = start(Fixture::prepare(""));
     let load = world.load("load");
     for _ in 0..CHANGES {
         let before = load.accepted();
@@ -155,7 +155,7 @@ fn a_disk_that_turns_read_only_under_load_loses_nothing() {
 
 #[test]
 fn a_disk_that_fails_to_sync_ends_the_server() {
-    let (mut world, switch) = world("");
+    let (mut world, switch) = start(Fixture::prepare(""));
     let load = world.load("load");
     world.rig.wait_until("events are accepted", LIMIT, || load.accepted() > 20);
     switch.fail_syncs();
@@ -175,7 +175,11 @@ fn a_disk_that_fails_to_sync_ends_the_server() {
 
 #[test]
 fn the_archive_outlives_a_read_only_disk() {
-    let (mut world, switch) = world("[retention]\nincidents = \"10s\"\n");
+    let mut world = Fixture::prepare("[retention]\nincidents = \"10s\"\n");
+    // The ten seconds pass only after the disk has become read-only.
+    world.rig.stop_clock_at(&(SystemClock::new().now().as_millis() / 1000).to_string());
+    world.rig.control_clock();
+    let (mut world, switch) = start(world);
     let mut sent = Vec::new();
     assert_eq!(world.trigger(&mut sent, "kept").status, 202);
     world.check_promises(&sent);
@@ -186,6 +190,7 @@ fn the_archive_outlives_a_read_only_disk() {
     let process = world.status()["process"].clone();
     switch.read_only();
     assert_eq!(resolved(), 1, "archived before it was due");
+    world.rig.advance_clock(Duration::from_secs(11));
     world.rig.wait_until("the status names what the archive lacks", LIMIT, || {
         let hints = world.status()["hints"].to_string();
         hints.contains("archiving failed") && hints.contains("read-only")

@@ -3,6 +3,7 @@
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
+use super::fixture::SOON;
 use super::resources::{pd, run};
 
 /// Creates an object for which the command line has no command.
@@ -43,9 +44,7 @@ fn a_user_is_me_or_a_beginning_or_an_address_everywhere() {
     pd(&rig, "feed create --user me");
     pd(&rig, "key create mine --user me");
     rig.trigger("x");
-    rig.wait_until("the incident is there", std::time::Duration::from_secs(10), || {
-        pd(&rig, "list -q").lines().count() == 1
-    });
+    rig.wait_until("the incident is there", SOON, || pd(&rig, "list -q").lines().count() == 1);
     assert!(pd(&rig, "assign x --to 'ann l'").ends_with(" to Ann Lee\n"));
     assert!(pd(&rig, "assign x --to me").ends_with(&format!(" to {me}\n")));
     pd(&rig, "subscribe x --user me");
@@ -94,13 +93,9 @@ fn an_event_finds_its_service_by_name_although_the_server_is_away() {
     assert_eq!(run(&rig, "trigger 'pay is slow' -k pay --service web --retry 0s").2, 8);
     rig.up();
     pd(&rig, "spool flush");
-    rig.wait_until("both are there", std::time::Duration::from_secs(10), || {
-        pd(&rig, "list --service web -q").lines().count() == 2
-    });
+    rig.wait_until("both are there", SOON, || pd(&rig, "list --service web -q").lines().count() == 2);
     pd(&rig, "resolve --event pay --service web");
-    rig.wait_until("one is over", std::time::Duration::from_secs(10), || {
-        pd(&rig, "list --service web -q").lines().count() == 1
-    });
+    rig.wait_until("one is over", SOON, || pd(&rig, "list --service web -q").lines().count() == 1);
 }
 
 #[test]

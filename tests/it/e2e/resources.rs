@@ -3,6 +3,8 @@
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
+use super::fixture::SOON;
+
 /// Runs `pd` with the words of a line; quotes join words. Returns both outputs and the exit code.
 pub(super) fn run(rig: &Rig, line: &str) -> (String, String, i32) {
     let words: Vec<String> = line
@@ -38,9 +40,7 @@ fn services_are_made_switched_and_deleted() {
         assert!(shown.contains(part), "no {part} in {shown}");
     }
     assert!(pd(&rig, &format!("trigger 'cart is empty' -k cart --routing-key {key}")).contains("cart"));
-    rig.wait_until("the incident is there", std::time::Duration::from_secs(10), || {
-        pd(&rig, "list --service web -q").lines().count() == 1
-    });
+    rig.wait_until("the incident is there", SOON, || pd(&rig, "list --service web -q").lines().count() == 1);
 
     assert_eq!(pd(&rig, "service disable web --dry-run"), "would disable web shop\n");
     assert!(pd(&rig, "service list shop --columns status").contains("critical"));
@@ -114,9 +114,7 @@ fn what_is_mine_is_acknowledged_at_once() {
     let rig = Rig::start();
     rig.trigger("one");
     rig.trigger("two");
-    rig.wait_until("both are mine", std::time::Duration::from_secs(10), || {
-        pd(&rig, "list --me -q").lines().count() == 2
-    });
+    rig.wait_until("both are mine", SOON, || pd(&rig, "list --me -q").lines().count() == 2);
     assert_eq!(pd(&rig, "incident ack -m"), "acknowledged 2 incidents\n");
     assert_eq!(pd(&rig, "incident list -m -s triggered -p"), "");
     assert_eq!(pd(&rig, "list --me --sort -number --columns status"), "acknowledged\nacknowledged\n");

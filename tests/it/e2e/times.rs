@@ -9,6 +9,8 @@ use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
+use super::fixture::SOON;
+
 /// Runs a command in Berlin's time zone. It must succeed.
 fn run_in_berlin(rig: &Rig, line: &str) -> String {
     let output = rig.shell(&format!("export TZ=Europe/Berlin; {line}"));
@@ -98,9 +100,7 @@ fn what_cannot_be_a_time_is_told_with_a_way_out() {
 fn incidents_are_snoozed_and_looked_up_by_the_clock_on_the_wall() {
     let rig = Rig::start();
     assert_eq!(rig.trigger("disk").status, 202);
-    rig.wait_until("an incident", std::time::Duration::from_secs(10), || {
-        !rig.list("/incidents", "incidents").is_empty()
-    });
+    rig.wait_until("an incident", SOON, || !rig.list("/incidents", "incidents").is_empty());
     assert!(run_in_berlin(&rig, "pd list --since today").contains("#1"));
     assert!(run_in_berlin(&rig, "pd list --since 1h").contains("#1"));
     assert_eq!(run_in_berlin(&rig, "pd list --all --since 'last monday' --until yesterday"), "");
@@ -114,9 +114,7 @@ fn incidents_are_snoozed_and_looked_up_by_the_clock_on_the_wall() {
 fn whoever_reads_sees_one_clock_only() {
     let rig = Rig::start();
     assert_eq!(rig.trigger("disk").status, 202);
-    rig.wait_until("an incident", std::time::Duration::from_secs(10), || {
-        !rig.list("/incidents", "incidents").is_empty()
-    });
+    rig.wait_until("an incident", SOON, || !rig.list("/incidents", "incidents").is_empty());
     run_in_berlin(&rig, "pd snooze 1 --until 'tomorrow 9:00'");
     // Kathmandu's offset, 5:45, cannot be confused with UTC.
     for command in ["pd show 1", "pd log 1", "pd list", "pd explain 1"] {

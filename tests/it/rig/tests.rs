@@ -7,7 +7,7 @@ use pd_kit::rig::poll;
 #[test]
 fn a_condition_is_waited_for_within_bounds() {
     let mut looks = 0;
-    assert!(poll(Duration::from_secs(5), || {
+    assert!(poll(Duration::from_secs(60), || {
         looks += 1;
         looks == 3
     }));

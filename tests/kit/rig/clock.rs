@@ -34,8 +34,7 @@ impl Rig {
     fn load_clock_shim(&mut self, variable: &str, value: &str) {
         static BUILT: OnceLock<PathBuf> = OnceLock::new();
         let flags = ["-shared", "-fPIC", "-fvisibility=hidden"];
-        let shim = BUILT.get_or_init(|| compile("clock.c", "libclock.so", &flags));
-        self.set_env("LD_PRELOAD", shim.to_str().unwrap());
+        self.preload(BUILT.get_or_init(|| compile("clock.c", "libclock.so", &flags)));
         self.set_env(variable, value);
     }
 }

@@ -18,13 +18,9 @@ impl DiskFaults {
         let switch = Self { folder: tempfile::Builder::new().prefix("pd-switch").tempdir().unwrap() };
         rig.create_data_dir();
         let data = rig.data().to_str().unwrap().to_owned();
-        for (name, value) in [
-            ("LD_PRELOAD", build_shim().to_str().unwrap()),
-            ("READONLY_DIR", &data),
-            ("READONLY_CONTROL", switch.control_file().to_str().unwrap()),
-        ] {
-            rig.set_env(name, value);
-        }
+        rig.preload(&build_shim());
+        rig.set_env("READONLY_DIR", &data);
+        rig.set_env("READONLY_CONTROL", switch.control_file().to_str().unwrap());
         switch
     }
 

@@ -151,6 +151,12 @@ impl Rig {
         self.env_vars.push((name.to_owned(), value.to_owned()));
     }
 
+    /// Loads a shim into the server from the next start on, beside those that it has.
+    fn preload(&mut self, shim: &Path) {
+        let loaded = self.env_vars.iter().rfind(|(name, _)| name == "LD_PRELOAD").map_or("", |(_, all)| all);
+        self.set_env("LD_PRELOAD", format!("{loaded} {}", shim.display()).trim());
+    }
+
     /// Adds arguments to `pd serve` from the next start on.
     pub fn add_arguments(&mut self, arguments: &[&str]) {
         self.arguments.extend(arguments.iter().map(|&argument| argument.to_owned()));
