@@ -11,7 +11,6 @@ mod global;
 mod incidents;
 mod input;
 mod lookup;
-mod loose;
 mod object;
 mod on_call;
 mod output;

@@ -236,14 +236,6 @@ impl Client {
         }
     }
 
-    /// Sends the request, and returns the field `name` of the response.
-    ///
-    /// # Errors
-    /// As [`Self::send`]; [`Error::InvalidResponse`] if there is no such field.
-    pub async fn fetch(&self, request: &Request, name: &str) -> Result<Value, Error> {
-        self.send(request).await?.field(name)
-    }
-
     async fn send_to_any(&self, request: &Request, limit: Duration) -> Result<Response, Failure> {
         let mut last = None;
         for base in &self.target.urls {

@@ -18,7 +18,7 @@ pub mod events;
 mod http;
 pub mod incidents;
 pub mod names;
-pub mod pages;
+mod pages;
 mod pd_only;
 mod private_file;
 mod response;

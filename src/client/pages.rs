@@ -8,21 +8,23 @@ use super::http::{Client, Request};
 /// The API's limit.
 const PAGE_SIZE: usize = 100;
 
-/// Maximum number of items that [`all`] gets.
-const ALL_MAX: usize = 10_000;
-
 #[derive(Clone, Debug, Default)]
-pub struct PagedItems {
+pub(super) struct PagedItems {
     /// In the API's order.
-    pub items: Vec<Value>,
-    pub more: bool,
+    pub(super) items: Vec<Value>,
+    pub(super) more: bool,
 }
 
 /// Gets at most `limit` items from the field `name` of the responses.
 ///
 /// # Errors
 /// As the server answered; [`Error::InvalidResponse`] if the field is no list.
-pub async fn list(client: &Client, request: &Request, name: &str, limit: usize) -> Result<PagedItems, Error> {
+pub(super) async fn list(
+    client: &Client,
+    request: &Request,
+    name: &str,
+    limit: usize,
+) -> Result<PagedItems, Error> {
     let mut listed = PagedItems::default();
     loop {
         let wanted = (limit - listed.items.len()).min(PAGE_SIZE);
@@ -42,12 +44,4 @@ pub async fn list(client: &Client, request: &Request, name: &str, limit: usize) 
             return Ok(listed);
         }
     }
-}
-
-/// Gets all items, up to a limit that only an error would reach.
-///
-/// # Errors
-/// As [`list`].
-pub async fn all(client: &Client, request: &Request, name: &str) -> Result<Vec<Value>, Error> {
-    Ok(list(client, request, name, ALL_MAX).await?.items)
 }

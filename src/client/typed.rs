@@ -14,6 +14,9 @@ use super::error::Error;
 use super::http::{Client, Request, Response};
 use super::pages;
 
+/// Maximum number of items of a whole list, which only an error would reach.
+const ALL_MAX: usize = 10_000;
+
 /// An object of a response. Programs get its JSON, which may have more fields than `T`, or fewer.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Typed<T> {
@@ -150,7 +153,7 @@ impl Client {
         request: &Request,
         key: &str,
     ) -> Result<Vec<Typed<T>>, Error> {
-        self.read_each(pages::all(self, request, key).await?)
+        Ok(self.list_at(request, key, ALL_MAX).await?.items)
     }
 
     fn read_each<T: DeserializeOwned>(&self, items: Vec<Value>) -> Result<Vec<Typed<T>>, Error> {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_client::{Client, Error, Request, pages};
+use pd_client::{Client, Error, Request, Typed};
 use serde_json::{Value, json};
 
 use crate::json::text;
@@ -123,11 +123,11 @@ async fn list(
     name: &'static str,
     cut: &mut Vec<&'static str>,
 ) -> Result<Vec<Value>, Error> {
-    let listed = pages::list(client, request, name, LIST_MAX).await?;
+    let listed = client.list_at::<Value>(request, name, LIST_MAX).await?;
     if listed.more {
         cut.push(name);
     }
-    Ok(listed.items)
+    Ok(listed.items.into_iter().map(Typed::into_json).collect())
 }
 
 /// The next year, in spans that one request may cover.
