@@ -48,7 +48,7 @@ async fn run(count: u64) {
         slowest = slowest.max(lists(&archive, &clock, name, &filter).await);
     }
     let get = measure(&clock, async || {
-        archive.get(IncidentNumber(count / 2)).await.unwrap().unwrap();
+        archive.get(IncidentNumber::new(count / 2)).await.unwrap().unwrap();
     })
     .await;
     println!("get: {:.2?} (slowest {:.2?})", get.0, get.1);

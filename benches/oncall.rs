@@ -102,7 +102,7 @@ fn sealed(text: &str) -> Sealed {
 
 fn user(n: usize) -> NewUser {
     NewUser {
-        key: SealedKey("key".into()),
+        key: SealedKey::new("key"),
         name: format!("user {n}").into(),
         email: sealed(&format!("user{n}@example.org")),
         role: Role::User,
@@ -128,14 +128,14 @@ impl Installation {
 
     fn build(&mut self) {
         self.submit(Operation::Bootstrap(Box::new(Bootstrap {
-            id_key: IdKey([1, 2]),
+            id_key: IdKey::new([1, 2]),
             user: user(0),
             console: sealed("console"),
             routing_key: RoutingKey::from_random([1; 16]),
             token_sha256: "ab".repeat(32).into(),
         })));
         let users: Vec<_> =
-            (1..1_000).map(|n| UserId(self.submit(Operation::CreateUser(Box::new(user(n)))))).collect();
+            (1..1_000).map(|n| UserId::from(self.submit(Operation::CreateUser(Box::new(user(n)))))).collect();
         for (n, away) in users.iter().enumerate().step_by(10) {
             let start = START.plus(DAY * u32::try_from(n % 30).unwrap());
             self.submit(Operation::CreateCalendar(Box::new(CalendarChange {
@@ -170,7 +170,7 @@ impl Installation {
                 |day| Restriction { day_of_week: Some(day), start_seconds: 32_400, duration_seconds: 28_800 };
             layers.push(layer(members(n * 5 + 2, 5), DAY, (1..=5).map(day).collect()));
         }
-        let schedule = ScheduleId(self.submit(Operation::CreateSchedule(Box::new(ScheduleChange {
+        let schedule = ScheduleId::from(self.submit(Operation::CreateSchedule(Box::new(ScheduleChange {
             name: Some(format!("schedule {n}").into()),
             time_zone: Some(ZONES[n % ZONES.len()].into()),
             layers: Some(layers),
@@ -198,7 +198,7 @@ impl Installation {
             level(vec![schedule(1), schedule(50)]),
             level(vec![Target::User(users[n])]),
         ];
-        let policy = PolicyId(self.submit(Operation::CreatePolicy(Box::new(PolicyChange {
+        let policy = PolicyId::from(self.submit(Operation::CreatePolicy(Box::new(PolicyChange {
             name: Some(format!("policy {n}").into()),
             rules: Some(rules),
             ..PolicyChange::default()

@@ -107,7 +107,7 @@ fn event(n: usize, key: RoutingKey) -> Input {
         sent_as: None,
         routing_key: key,
         action: EventAction::Trigger,
-        dedup_key: DedupKey(format!("k{n}").into()),
+        dedup_key: DedupKey::new(format!("k{n}")),
         digest: Some(digest),
         assumptions: None,
         body: RawBody(body.into()),
@@ -117,7 +117,7 @@ fn event(n: usize, key: RoutingKey) -> Input {
 fn founded(routing_key: RoutingKey) -> State {
     let sealed = |text: &str| Sealed { text: text.into(), fingerprint: text.into() };
     let user = NewUser {
-        key: SealedKey("key".into()),
+        key: SealedKey::new("key"),
         name: "ann".into(),
         email: sealed("ann@example.org"),
         role: Role::Owner,
@@ -127,7 +127,7 @@ fn founded(routing_key: RoutingKey) -> State {
         color: None,
     };
     let founding = Bootstrap {
-        id_key: IdKey([1, 2]),
+        id_key: IdKey::new([1, 2]),
         user,
         console: sealed("console"),
         routing_key,

@@ -124,7 +124,7 @@ fn opsgenie(url: &mut Url, event: &QueuedEvent, payload: &Value) -> Option<Value
     let (excerpt, details) = (&event.excerpt, &payload["custom_details"]);
     if event.action != EventAction::Trigger {
         let action = if event.action == EventAction::Resolve { "close" } else { "acknowledge" };
-        url.path_segments_mut().ok()?.extend([&*event.dedup_key.0, action]);
+        url.path_segments_mut().ok()?.extend([event.dedup_key.as_str(), action]);
         url.query_pairs_mut().append_pair("identifierType", "alias");
         return Some(json!({"source": "pd"}));
     }

@@ -77,7 +77,7 @@ const FILLERS: [&str; 7] = ["all", "and", "for", "incident", "incidents", "it", 
 
 fn incident_number(text: &str) -> Option<IncidentNumber> {
     let digits = text.strip_prefix('#').unwrap_or(text).trim_end_matches(['.', ',', '!', ':']);
-    digits.parse().ok().filter(|number| *number > 0).map(IncidentNumber)
+    digits.parse().ok().filter(|number| *number > 0).map(IncidentNumber::new)
 }
 
 /// Takes the duration out of the words of a snooze: `30m`, `2 hours`, or minutes without a unit. `None`: it is invalid.
@@ -143,7 +143,7 @@ mod tests {
             ("", None),
         ] {
             let expected = expected.map(|(choice, incidents): (_, Vec<u64>)| {
-                (choice, incidents.into_iter().map(IncidentNumber).collect())
+                (choice, incidents.into_iter().map(IncidentNumber::new).collect())
             });
             assert_eq!(Choice::parse(text), expected, "{text}");
         }

@@ -79,7 +79,23 @@ impl Severity {
 /// Identifies the alert that an event belongs to; at most 255 characters, unique per integration.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct DedupKey(pub Arc<str>);
+pub struct DedupKey(Arc<str>);
+
+impl DedupKey {
+    pub fn new(text: impl Into<Arc<str>>) -> Self {
+        Self(text.into())
+    }
+
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl From<DedupKey> for Arc<str> {
+    fn from(key: DedupKey) -> Self {
+        key.0
+    }
+}
 
 impl fmt::Display for DedupKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -72,7 +72,7 @@ impl Object for Heartbeat {
     }
 
     fn references(&self) -> Vec<ObjectId> {
-        vec![self.service.0]
+        vec![self.service.object_id()]
     }
 
     fn table(state: &State) -> &Table<Self> {
@@ -102,7 +102,7 @@ impl Heartbeat {
 
     fn check_offset(&self) -> Duration {
         let most = (self.grace / 10).min(SPREAD_MAX);
-        let share = self.id.0.as_str().bytes().fold(0u32, |sum, byte| (sum * 31 + u32::from(byte)) % 1_000);
+        let share = self.id.as_str().bytes().fold(0u32, |sum, byte| (sum * 31 + u32::from(byte)) % 1_000);
         most * share / 1_000
     }
 }

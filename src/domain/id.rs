@@ -79,7 +79,13 @@ macro_rules! object_ids {
         $(#[$doc])*
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(transparent)]
-        pub struct $name(pub ObjectId);
+        pub struct $name(ObjectId);
+
+        impl $name {
+            /// For what holds objects of any kind.
+            pub fn object_id(self) -> ObjectId { self.0 }
+            pub fn as_str(&self) -> &str { self.0.as_str() }
+        }
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result { self.0.fmt(f) }
@@ -125,7 +131,17 @@ object_ids! {
 /// The number of an incident: 1, 2, 3, … in order of opening.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct IncidentNumber(pub u64);
+pub struct IncidentNumber(u64);
+
+impl IncidentNumber {
+    pub const fn new(number: u64) -> Self {
+        Self(number)
+    }
+
+    pub const fn get(self) -> u64 {
+        self.0
+    }
+}
 
 impl fmt::Display for IncidentNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -156,9 +172,13 @@ const NUMBER_BITS: u32 = 38;
 /// Key of the permutations, created once with the installation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct IdKey(pub [u64; 2]);
+pub struct IdKey([u64; 2]);
 
 impl IdKey {
+    pub const fn new(random: [u64; 2]) -> Self {
+        Self(random)
+    }
+
     /// The id of something that every account has. These count down from the end, which no created object reaches.
     pub fn built_in(self, n: u64) -> ObjectId {
         self.object_id(OBJECTS - 1 - n)
@@ -166,7 +186,7 @@ impl IdKey {
 
     /// P1 for 0, up to P5.
     pub fn priority(self, n: u64) -> PriorityId {
-        PriorityId(self.built_in(10 + n))
+        PriorityId::from(self.built_in(10 + n))
     }
 
     /// The id of the n-th configuration object ever created, from 0.
@@ -208,7 +228,7 @@ impl IdKey {
         let digits = text.strip_prefix('Q').filter(|d| d.len() == 13)?;
         let value = u64::from_str_radix(digits, 36).ok()?;
         let plain = self.unpermute(value, 32);
-        let number = IncidentNumber((plain >> INDEX_BITS) & ((1 << NUMBER_BITS) - 1));
+        let number = IncidentNumber::new((plain >> INDEX_BITS) & ((1 << NUMBER_BITS) - 1));
         let index = u32::try_from(plain & ((1 << INDEX_BITS) - 1)).ok()?;
         let id = match (plain >> (NUMBER_BITS + INDEX_BITS), index) {
             (0, 0) => LongId::Incident(number),
@@ -261,7 +281,7 @@ mod tests {
 
     use super::*;
 
-    const KEY: IdKey = IdKey([0x0123_4567_89AB_CDEF, 0xFEDC_BA98_7654_3210]);
+    const KEY: IdKey = IdKey::new([0x0123_4567_89AB_CDEF, 0xFEDC_BA98_7654_3210]);
 
     #[test]
     fn objects_never_collide() {
@@ -275,7 +295,7 @@ mod tests {
     proptest! {
         #[test]
         fn long_ids_open_again(number in 1u64..1 << NUMBER_BITS, index in 0u32..1 << INDEX_BITS) {
-            let number = IncidentNumber(number);
+            let number = IncidentNumber::new(number);
             for id in [LongId::Incident(number), LongId::Alert(number, index), LongId::LogEntry(number, index)] {
                 let text = KEY.encode(id);
                 prop_assert_eq!(text.len(), 14);

@@ -347,10 +347,24 @@ pub struct LevelPage {
 /// Identifies a page for ever: pages are counted, and a restored installation starts a new epoch.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct PageId {
+    epoch: u32,
+    n: u64,
+}
+
+impl PageId {
+    pub const fn new(epoch: u32, n: u64) -> Self {
+        Self { epoch, n }
+    }
+
     /// Number of restores from a backup.
-    pub epoch: u32,
+    pub const fn epoch(self) -> u32 {
+        self.epoch
+    }
+
     /// 1, 2, 3, … in order of paging.
-    pub n: u64,
+    pub const fn n(self) -> u64 {
+        self.n
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -57,7 +57,7 @@ impl Object for MaintenanceWindow {
     }
 
     fn references(&self) -> Vec<ObjectId> {
-        self.services.iter().map(|id| id.0).collect()
+        self.services.iter().map(|id| id.object_id()).collect()
     }
 
     fn table(state: &State) -> &Table<Self> {

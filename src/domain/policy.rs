@@ -46,8 +46,8 @@ impl Object for EscalationPolicy {
 
     fn references(&self) -> Vec<ObjectId> {
         let target = |target: &Target| match target {
-            Target::User(id) => id.0,
-            Target::Schedule(id) => id.0,
+            Target::User(id) => id.object_id(),
+            Target::Schedule(id) => id.object_id(),
         };
         let channels = self.rules.iter().flat_map(|rule| &rule.channels).copied();
         self.rules.iter().flat_map(|rule| &rule.targets).map(target).chain(channels).collect()

@@ -127,7 +127,7 @@ const PLACEHOLDER_START: &str = "(hidden ";
 
 /// Shown instead of the address of a contact method: the origin of a URL, without the parts that may be credentials.
 pub fn address_placeholder(method: &ContactMethod, plain: &str) -> String {
-    url_placeholder(plain, method.id.0)
+    url_placeholder(plain, method.id.object_id())
 }
 
 fn url_placeholder(plain: &str, id: ObjectId) -> String {
@@ -146,8 +146,8 @@ pub fn placeholder_id(text: &str) -> Option<ObjectId> {
 }
 
 pub fn key_of(state: &State, id: ObjectId) -> Option<RoutingKey> {
-    let integration = state.integration(IntegrationId(id));
-    let heartbeat = || state.heartbeats.get(&HeartbeatId(id)).map(|it| it.key);
+    let integration = state.integration(IntegrationId::from(id));
+    let heartbeat = || state.heartbeats.get(&HeartbeatId::from(id)).map(|it| it.key);
     integration.map(|(_, it)| it.routing_key).or_else(heartbeat)
 }
 
@@ -192,8 +192,8 @@ pub fn hide_keys(state: &State, text: &[u8]) -> Option<Vec<u8>> {
 /// The object that this key belongs to; `None`: it is no key.
 fn key_owner(state: &State, text: &[u8]) -> Option<ObjectId> {
     let key: RoutingKey = std::str::from_utf8(text).ok()?.parse().ok()?;
-    let integration = state.routing_keys.get(&key).map(|(_, integration)| integration.0);
-    integration.or_else(|| state.heartbeat_keys.get(&key).map(|id| id.0))
+    let integration = state.routing_keys.get(&key).map(|(_, integration)| integration.object_id());
+    integration.or_else(|| state.heartbeat_keys.get(&key).map(|id| id.object_id()))
 }
 
 /// Rules out most texts that are no keys by their first bytes, because a long text is checked at each position.
@@ -278,10 +278,12 @@ mod tests {
         let beat = RoutingKey::from_random([0x5c; 16]);
         let id = |text: &str| text.parse::<ObjectId>().unwrap();
         let mut state = State::default();
-        let owner =
-            (super::super::id::ServiceId(id("PSERV01")), super::super::id::IntegrationId(id("PINT001")));
+        let owner = (
+            super::super::id::ServiceId::from(id("PSERV01")),
+            super::super::id::IntegrationId::from(id("PINT001")),
+        );
         state.routing_keys.insert(key, owner);
-        state.heartbeat_keys.insert(beat, super::super::id::HeartbeatId(id("PBEAT01")));
+        state.heartbeat_keys.insert(beat, super::super::id::HeartbeatId::from(id("PBEAT01")));
         let without =
             |text: &str| hide_keys(&state, text.as_bytes()).map(|text| String::from_utf8(text).unwrap());
         for (text, shown) in [

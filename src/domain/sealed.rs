@@ -25,7 +25,17 @@ impl fmt::Debug for Sealed {
 /// A user's own key, sealed with the installation's. Without it, none of the user's data can be opened again.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct SealedKey(pub Arc<str>);
+pub struct SealedKey(Arc<str>);
+
+impl SealedKey {
+    pub fn new(text: impl Into<Arc<str>>) -> Self {
+        Self(text.into())
+    }
+
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
 
 impl fmt::Debug for SealedKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -82,8 +82,8 @@ impl Object for Service {
 
     /// Includes its integrations, because alerts refer only to these.
     fn references(&self) -> Vec<ObjectId> {
-        let integrations = self.integrations.iter().map(|integration| integration.id.0);
-        integrations.chain([self.escalation_policy.0]).collect()
+        let integrations = self.integrations.iter().map(|integration| integration.id.object_id());
+        integrations.chain([self.escalation_policy.object_id()]).collect()
     }
 
     fn table(state: &State) -> &Table<Self> {

@@ -101,7 +101,7 @@ mod tests {
         let text = |text: &str| Sealed { text: text.into(), fingerprint: text.into() };
         let at = |hours: i64| Timestamp::from_millis(hours * 3_600_000);
         let mut endpoint = Endpoint {
-            key: SealedKey("key".into()),
+            key: SealedKey::new("key"),
             address: text("url"),
             headers: Vec::new(),
             secret: None,

@@ -49,9 +49,9 @@ impl Object for Team {
     }
 
     fn references(&self) -> Vec<ObjectId> {
-        let members = self.members.iter().map(|member| member.user.0);
-        let policies = self.policies.iter().map(|id| id.0);
-        members.chain(policies).chain(self.schedules.iter().map(|id| id.0)).collect()
+        let members = self.members.iter().map(|member| member.user.object_id());
+        let policies = self.policies.iter().map(|id| id.object_id());
+        members.chain(policies).chain(self.schedules.iter().map(|id| id.object_id())).collect()
     }
 
     fn table(state: &State) -> &Table<Self> {

@@ -50,7 +50,7 @@ impl Object for Token {
     }
 
     fn references(&self) -> Vec<ObjectId> {
-        self.user.iter().map(|id| id.0).collect()
+        self.user.iter().map(|id| id.object_id()).collect()
     }
 
     fn table(state: &State) -> &Table<Self> {

@@ -73,8 +73,8 @@ impl Scope {
     fn object(self) -> Option<ObjectId> {
         match self {
             Self::Account => None,
-            Self::Service(id) => Some(id.0),
-            Self::Team(id) => Some(id.0),
+            Self::Service(id) => Some(id.object_id()),
+            Self::Team(id) => Some(id.object_id()),
         }
     }
 }
@@ -150,8 +150,8 @@ impl ObjectRules for WebhookSubscription {
 
     fn with_references(&self, ids: &[ObjectId]) -> Box<StoredObject> {
         let scope = match (self.scope, ids.first()) {
-            (Scope::Service(_), Some(id)) => Scope::Service(ServiceId(*id)),
-            (Scope::Team(_), Some(id)) => Scope::Team(TeamId(*id)),
+            (Scope::Service(_), Some(id)) => Scope::Service(ServiceId::from(*id)),
+            (Scope::Team(_), Some(id)) => Scope::Team(TeamId::from(*id)),
             (scope, _) => scope,
         };
         Box::new(StoredObject::Webhook(Self { scope, ..self.clone() }))

@@ -72,7 +72,7 @@ impl NewEvent {
         let key = lenient::dedup_key(&self.key);
         let event = Enqueue {
             event_action: given(self.action.as_str()),
-            dedup_key: given(&key.0),
+            dedup_key: given(key.as_str()),
             payload: Some(Payload {
                 summary: given(&self.summary)
                     .or_else(|| Some(Text(format!("An alert from {}", self.client).into()))),

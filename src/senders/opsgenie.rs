@@ -22,7 +22,7 @@ pub const DETAIL_PREFIX: &str = "details.";
 
 pub fn alert(body: &Value) -> NewEvent {
     let (alias, priority) = (text(&body["alias"]), text(&body["priority"]));
-    let too_long = if *lenient::dedup_key(&alias).0 == *alias { "" } else { &alias };
+    let too_long = if *lenient::dedup_key(&alias).as_str() == *alias { "" } else { &alias };
     let own: [Value; 5] = [
         text(&body["description"]).into(),
         words(&body["tags"]).into(),

@@ -34,7 +34,7 @@ pub fn user(n: u16) -> UserId {
 }
 
 pub fn key(text: &str) -> DedupKey {
-    DedupKey(text.into())
+    DedupKey::new(text)
 }
 
 pub fn at(millis: i64) -> Timestamp {
@@ -111,5 +111,5 @@ pub fn event(door: u128, seq: u64, index: u32, accepted_at: i64) -> StoredEvent 
 }
 
 pub fn numbers<const N: usize>(numbers: [u64; N]) -> Vec<IncidentNumber> {
-    numbers.map(IncidentNumber).to_vec()
+    numbers.map(IncidentNumber::new).to_vec()
 }

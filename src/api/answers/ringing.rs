@@ -171,13 +171,13 @@ mod tests {
     fn found(incidents: &[Arc<Incident>]) -> Vec<(Silence, Vec<u64>, bool)> {
         let fallback_user = USER.parse().unwrap();
         let account =
-            Account { id_key: IdKey([1, 2]), founded_at: Timestamp::EPOCH, fallback_user, epoch: 0 };
+            Account { id_key: IdKey::new([1, 2]), founded_at: Timestamp::EPOCH, fallback_user, epoch: 0 };
         let incidents = incidents.iter().map(|it| (it.number, Arc::clone(it))).collect();
         let state = State { account: Some(account), incidents, ..State::default() };
         let since = Timestamp::from_millis(START - 60_000);
         let sent = sent_messages(&state, Channel::Pushover, since);
         let entry = |(what, it): (Silence, SentMessage)| {
-            (what, it.incidents.iter().map(|number| number.0).collect(), it.is_needed)
+            (what, it.incidents.iter().map(|number| number.get()).collect(), it.is_needed)
         };
         sent.into_iter().map(entry).collect()
     }
@@ -209,7 +209,7 @@ mod tests {
     fn a_message_without_a_receipt_is_stopped_by_its_incident() {
         let unknown = notified(&json!({"unknown": {"reason": "reset"}}));
         let sent = found(&[incident(7, "acknowledged", START + 1, &[unknown])]);
-        let id = IdKey([1, 2]).encode(LongId::Incident(IncidentNumber(7)));
+        let id = IdKey::new([1, 2]).encode(LongId::Incident(IncidentNumber::new(7)));
         assert_eq!(sent, [(Silence::Incident(id), vec![7], false)]);
     }
 }

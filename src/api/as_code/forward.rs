@@ -90,7 +90,7 @@ pub fn requested_forward(
     Ok(Forward {
         id: ObjectId::FIRST,
         name: it.name.trim().into(),
-        service: ServiceId(ObjectId::FIRST),
+        service: ServiceId::from(ObjectId::FIRST),
         to,
         endpoint,
         created_at: Timestamp::EPOCH,

@@ -198,7 +198,7 @@ impl Reader<'_> {
     fn plain_address<'t>(&mut self, path: &str, user: Option<&User>, text: &'t str) -> Option<Cow<'t, str>> {
         let Some(id) = placeholder_id(text) else { return Some(Cow::Borrowed(text)) };
         let known = user.and_then(|user| {
-            let method = user.contact_methods.iter().find(|it| it.id.0 == id)?;
+            let method = user.contact_methods.iter().find(|it| it.id.object_id() == id)?;
             let plain = self.cx.open(user, &method.address);
             // The beginning of a URL is visible: if it was changed, another address is meant.
             (address_placeholder(method, &plain) == text.trim()).then_some(plain)

@@ -86,8 +86,8 @@ impl ConfigObject for WebhookSubscription {
         let id = ObjectId::FIRST;
         let (scope, reference) = match (&it.service, &it.team) {
             (None, None) => (Scope::Account, None),
-            (Some(name), None) => (Scope::Service(ServiceId(id)), Some((Kind::Service, name))),
-            (None, Some(name)) => (Scope::Team(TeamId(id)), Some((Kind::Team, name))),
+            (Some(name), None) => (Scope::Service(ServiceId::from(id)), Some((Kind::Service, name))),
+            (None, Some(name)) => (Scope::Team(TeamId::from(id)), Some((Kind::Team, name))),
             (Some(_), Some(_)) => return reader.report(&path, "it has a service and a team: remove one"),
         };
         let events = match &it.events {

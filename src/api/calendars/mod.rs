@@ -104,7 +104,7 @@ async fn set_other_calendars(
             cx.submit_part(Operation::UpdateCalendar { id, change }).await?;
             made.push(id);
         } else if let CommandOutput::Object(id) = cx.submit_part(Operation::CreateCalendar(change)).await? {
-            made.push(CalendarId(id));
+            made.push(CalendarId::from(id));
         }
     }
     for id in known {

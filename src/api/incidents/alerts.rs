@@ -22,7 +22,7 @@ pub(super) async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
         .zip(&found.incident().alerts)
         .filter(|(_, alert)| alert.moved.is_none())
         .filter(|(_, alert)| statuses.is_empty() || statuses.contains(&alert_status(alert)))
-        .filter(|(_, alert)| key.is_none_or(|key| *alert.dedup_key.0 == *key))
+        .filter(|(_, alert)| key.is_none_or(|key| alert.dedup_key.as_str() == key))
         .collect();
     sort(&cx, &mut wanted)?;
     let (wanted, page) = cx.query.page()?.take_page(wanted);

@@ -45,7 +45,7 @@ fn new_incident(cx: &RequestContext, new: IncidentCreate) -> Result<NewIncident,
         urgency: urgency.map(urgency_of),
         priority: priority.map(|priority| priority_of(cx, &priority)).transpose()?,
         details: body.and_then(|body| body.details).filter(|it| !it.is_empty()).map(Into::into),
-        incident_key: incident_key.filter(|key| !key.is_empty()).map(|key| DedupKey(key.into())),
+        incident_key: incident_key.filter(|key| !key.is_empty()).map(DedupKey::new),
         assignees: ids_of("incident.assignments", assignees.iter().map(|it| &it.assignee))?,
         policy: escalation_policy.map(|it| id_of("incident.escalation_policy", &it)).transpose()?,
     })

@@ -42,7 +42,7 @@ impl IncidentFilter {
                 .map(|text| variant_of("urgencies[]", text, Urgency::as_str))
                 .collect::<Result<_, _>>()?,
             users: query.parse_all("user_ids", "the id of a user")?,
-            key: query.get("incident_key").map(|key| DedupKey(key.into())),
+            key: query.get("incident_key").map(DedupKey::new),
             since: time("since")?,
             until: time("until")?,
             held: held(query)?,

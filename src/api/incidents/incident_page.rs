@@ -115,7 +115,8 @@ const HEADERS: [(HeaderName, &str); 5] = [
 /// `GET /i/{number}?s=…`
 pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> Response {
     let (mut head, _) = request.into_parts();
-    let number = Path::<u64>::from_request_parts(&mut head, &()).await.ok().map(|Path(n)| IncidentNumber(n));
+    let number =
+        Path::<u64>::from_request_parts(&mut head, &()).await.ok().map(|Path(n)| IncidentNumber::new(n));
     let query = Query::parse(head.uri.query().unwrap_or(""));
     let signature = query.get("s").unwrap_or("");
     let pass = number.and_then(|number| Some((number, api.deps.keyring.read_link(number, signature)?)));

@@ -73,7 +73,7 @@ mod tests {
 
     fn row() -> impl Strategy<Value = Row> {
         (1u64..60, any::<bool>(), prop_oneof![0i64..20, Just(i64::MAX)]).prop_map(|(number, high, at)| Row {
-            number: IncidentNumber(number),
+            number: IncidentNumber::new(number),
             urgency: if high { Urgency::High } else { Urgency::Low },
             resolved_at: Timestamp::from_millis(at),
         })

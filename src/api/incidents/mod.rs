@@ -136,7 +136,7 @@ impl RequestContext {
     pub(crate) fn number(&self, id: &str) -> Result<IncidentNumber, Error> {
         let unknown = || Error::unknown_id("incident", id);
         if id.bytes().all(|b| b.is_ascii_digit()) {
-            return id.parse().map(IncidentNumber).map_err(|_| unknown());
+            return id.parse().map(IncidentNumber::new).map_err(|_| unknown());
         }
         match self.id_key()?.decode(id) {
             Some(LongId::Incident(number)) => Ok(number),

@@ -21,7 +21,7 @@ use crate::rest::reply;
 use crate::routes::Routes;
 
 /// Links to incidents are signed for their number; this one is for none.
-const SIGNED_AS: IncidentNumber = IncidentNumber(0);
+const SIGNED_AS: IncidentNumber = IncidentNumber::new(0);
 /// Longer lines are folded.
 const LINE_BYTES_MAX: usize = 75;
 

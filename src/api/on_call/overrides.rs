@@ -108,7 +108,7 @@ async fn create_one(
     let ask = Operation::CreateOverride { schedule: schedule.id, new };
     let id = cx.submit_new(ask, None, "override").await?;
     let schedule = cx.object::<Schedule>(&schedule.id.to_string())?;
-    let made = schedule.overrides.iter().find(|entry| entry.id == OverrideId(id));
+    let made = schedule.overrides.iter().find(|entry| entry.id == OverrideId::from(id));
     let made = made.ok_or_else(|| Error::unknown_id("override", id.as_str()))?;
     Ok(cx.view()?.override_entry(made, Span { start: made.start, end: made.end }, &zone))
 }

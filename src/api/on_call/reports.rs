@@ -120,7 +120,7 @@ async fn shifts(
             && it.fields.iter().any(|field| &*field.name == "layers")
     });
     let changed: BTreeMap<_, _> = changes
-        .filter(|it| it.object.is_some_and(|id| is_wanted(ScheduleId(id))))
+        .filter(|it| it.object.is_some_and(|id| is_wanted(ScheduleId::from(id))))
         .map(|it| (&it.name, it.at))
         .collect();
     notes.extend(changed.iter().map(|(name, at)| {

@@ -59,7 +59,7 @@ async fn trial(cx: RequestContext, Body(One(rule)): Body<One<EventRule>>) -> Rep
             *count += 1;
             if rows.len() < ROWS_MAX {
                 rows.push(TrialRow {
-                    incident_number: incident.number.0,
+                    incident_number: incident.number.get(),
                     created_at: alert.created_at.to_iso(),
                     service: service.name.to_string(),
                     alert: alert.summary().to_owned(),

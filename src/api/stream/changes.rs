@@ -157,9 +157,9 @@ mod tests {
     fn state(incidents: &[Arc<Incident>], dropped: u64) -> State {
         State {
             account: Some(Account {
-                id_key: IdKey([1, 2]),
+                id_key: IdKey::new([1, 2]),
                 founded_at: at(0),
-                fallback_user: UserId("PUSER12".parse().unwrap()),
+                fallback_user: UserId::from("PUSER12".parse().unwrap()),
                 epoch: 0,
             }),
             incidents: incidents.iter().map(|incident| (incident.number, Arc::clone(incident))).collect(),
@@ -171,9 +171,9 @@ mod tests {
     /// `1,2 gone 3; 1/0 1/1; 4 events`.
     fn shown(changes: &Changes) -> String {
         let numbers = |set: &BTreeSet<IncidentNumber>| {
-            set.iter().map(|number| number.0.to_string()).collect::<Vec<_>>().join(",")
+            set.iter().map(|number| number.get().to_string()).collect::<Vec<_>>().join(",")
         };
-        let entries = changes.entries.iter().map(|(_, number, index)| format!("{}/{index}", number.0));
+        let entries = changes.entries.iter().map(|(_, number, index)| format!("{}/{index}", number.get()));
         format!(
             "{} gone {}; {}; {} events",
             numbers(&changes.incidents),
@@ -189,7 +189,8 @@ mod tests {
         let acked = (5, LogEntryKind::Acknowledged);
         let repeats = |count| (3, LogEntryKind::Repeated { alert: 0, count, last_at: at(4) });
         let omitted = |count| (1, LogEntryKind::Omitted { count });
-        let moved = Alert { moved: Some(AlertPosition { number: IncidentNumber(2), index: 1 }), ..alert(3) };
+        let moved =
+            Alert { moved: Some(AlertPosition { number: IncidentNumber::new(2), index: 1 }), ..alert(3) };
         let one = incident(1, vec![alert(3)], std::slice::from_ref(&opened));
         let two = incident(2, vec![alert(1)], std::slice::from_ref(&opened));
         let both = || vec![one.clone(), two.clone()];

@@ -150,7 +150,7 @@ impl<'a> EventRenderer<'a> {
             }
             Item::Archived(number) => {
                 let id = view.incident_id(number);
-                frames.add("incident_gone", &Gone { id, incident_number: number.0 });
+                frames.add("incident_gone", &Gone { id, incident_number: number.get() });
             }
         }
     }

@@ -67,12 +67,12 @@ mod tests {
     use super::*;
 
     fn of(numbers: &[u64]) -> Changes {
-        let incidents = numbers.iter().map(|number| IncidentNumber(*number)).collect();
+        let incidents = numbers.iter().map(|number| IncidentNumber::new(*number)).collect();
         Changes { incidents, ..Changes::default() }
     }
 
     fn since(ring: &ChangeHistory, next: u64, now: u64) -> Option<Vec<u64>> {
-        Some(ring.since(next, now)?.incidents.iter().map(|number| number.0).collect())
+        Some(ring.since(next, now)?.incidents.iter().map(|number| number.get()).collect())
     }
 
     #[test]
@@ -120,12 +120,12 @@ mod tests {
     #[test]
     fn the_later_counts() {
         let mut changes = of(&[1, 2]);
-        changes.extend(&Changes { archived: [IncidentNumber(1)].into(), ..Changes::default() });
+        changes.extend(&Changes { archived: [IncidentNumber::new(1)].into(), ..Changes::default() });
         assert_eq!(
             (changes.incidents, changes.archived),
-            ([IncidentNumber(2)].into(), [IncidentNumber(1)].into())
+            ([IncidentNumber::new(2)].into(), [IncidentNumber::new(1)].into())
         );
-        let mut changes = Changes { archived: [IncidentNumber(1)].into(), ..Changes::default() };
+        let mut changes = Changes { archived: [IncidentNumber::new(1)].into(), ..Changes::default() };
         changes.extend(&of(&[1]));
         assert_eq!((changes.len(), changes.archived.len()), (1, 0));
     }

@@ -89,7 +89,7 @@ impl View<'_> {
         let key = incident_key.as_ref().or(alerts.first().map(|alert| &alert.dedup_key));
         wire::Incident {
             head: self.incident_head(incident),
-            incident_number: number.0,
+            incident_number: number.get(),
             title: title.to_string(),
             description: Some(title.to_string()),
             created_at: created_at.to_iso(),

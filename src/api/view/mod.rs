@@ -203,7 +203,7 @@ impl<'a> View<'a> {
     }
 
     fn priority_at(&self, n: u64, (name, description, color): (&str, &str, &str)) -> Priority {
-        let id = self.id_key.priority(n).0;
+        let id = self.id_key.priority(n).object_id();
         Priority {
             head: Reference { html_url: None, ..self.head_in(Kind::Priority.names(), id, name) },
             name: name.to_owned(),
@@ -222,8 +222,8 @@ impl<'a> View<'a> {
     pub(crate) fn name<I: Referable>(&self, id: I) -> Cow<'a, str> {
         let archived = || {
             let (closed, id): (_, ObjectId) = (self.closed?, id.into());
-            let user = closed.users.iter().find(|(user, _)| user.0 == id).map(|(_, name)| &**name);
-            user.or_else(|| (closed.incident.service.0 == id).then_some(&*closed.service_name))
+            let user = closed.users.iter().find(|(user, _)| user.object_id() == id).map(|(_, name)| &**name);
+            user.or_else(|| (closed.incident.service.object_id() == id).then_some(&*closed.service_name))
         };
         match <I::Object>::table(self.state).get(&id).map(|object| object.name()).or_else(archived) {
             Some(name) => name.into(),

@@ -230,7 +230,7 @@ fn event_details(incident: &Incident, what: &LogEntryKind) -> BTreeMap<String, S
         ("description", digest.summary.as_ref()),
         ("source", &digest.source),
         ("severity", digest.severity.as_str()),
-        ("dedup_key", &alert.dedup_key.0),
+        ("dedup_key", alert.dedup_key.as_str()),
     ]
     .into_iter()
     .chain(optional.into_iter().filter_map(|(name, text)| Some((name, text.as_deref()?))))

@@ -220,7 +220,7 @@ impl IncidentContent {
         let events: Vec<_> = about.events.iter().map(read).filter(|event| !event.is_empty()).collect();
         let senders: Vec<_> = events.iter().map(|event| event.sender.as_str()).collect();
         Self {
-            number: incident.number.0,
+            number: incident.number.get(),
             title: one_line(&incident.title),
             kind: kind(about),
             service: one_line(&about.service_name),

@@ -140,6 +140,7 @@ mod tests {
     #![expect(clippy::unwrap_used, reason = "a test")]
 
     use super::*;
+    use pd_domain::notify::NotificationId;
     use pd_pipeline::notify::fixture;
 
     fn sender() -> Mailbox {
@@ -256,7 +257,7 @@ mod tests {
         let (first, mut again) = (fixture::message(), fixture::message());
         again.at = again.at.plus(Duration::from_secs(60));
         assert_eq!(header(&first, "Message-ID"), header(&again, "Message-ID"));
-        again.id.n += 1;
+        again.id = NotificationId::new(again.id.page(), again.id.n() + 1);
         assert_ne!(header(&first, "Message-ID"), header(&again, "Message-ID"));
         assert_eq!(header(&first, "References"), header(&again, "References"));
     }

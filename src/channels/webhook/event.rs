@@ -38,7 +38,7 @@ pub(super) fn message_id(message: &Message) -> String {
 fn id(message: &Message, about: &AboutIncident) -> String {
     let Purpose::Event(event) = about.purpose else { return message_id(message) };
     let entry = about.entry.as_ref().map_or(&about.id, |about| &about.id);
-    format!("{entry}-{}-{}", message.id.page.epoch, event.part)
+    format!("{entry}-{}-{}", message.id.page().epoch(), event.part)
 }
 
 /// A test message.
@@ -256,7 +256,7 @@ fn incident_data(about: &AboutIncident) -> webhook::Data {
         kind: "incident".to_owned(),
         self_url: about.self_url.clone(),
         html_url: about.html_url.clone(),
-        number: incident.number.0,
+        number: incident.number.get(),
         status: status(about).to_owned(),
         incident_key: key(incident),
         created_at: incident.created_at.to_iso(),
@@ -320,7 +320,7 @@ fn agent(about: &AboutIncident) -> Option<webhook::Reference> {
 /// The key that was given when it was opened by hand, or the dedup key of its first alert.
 fn key(incident: &Incident) -> Option<String> {
     let alert = || incident.alerts.first().map(|alert| &alert.dedup_key);
-    incident.incident_key.as_ref().or_else(alert).map(|key| cut(&key.0, TEXT_CHARS_MAX))
+    incident.incident_key.as_ref().or_else(alert).map(|key| cut(key.as_str(), TEXT_CHARS_MAX))
 }
 
 /// The base URL of REST, if the incident's URL contains it.
@@ -427,7 +427,7 @@ mod tests {
         about.service_name = worst.clone();
         about.policy_name = worst.clone();
         let user = about.assignees[0].0;
-        about.teams = vec![(TeamId(user.0), "\u{1}".repeat(100).into()); 10];
+        about.teams = vec![(TeamId::from(user.object_id()), "\u{1}".repeat(100).into()); 10];
         about.assignees = vec![(user, worst); 1000];
         about.self_url = format!("https://{}/incidents/{}", "x".repeat(250), about.id);
         let bytes = serde_json::to_vec(&body(&message, &about)).unwrap();

@@ -307,8 +307,8 @@ impl<'a> Simulator<'a> {
             else {
                 continue;
             };
-            let page = self.pages.get(&id.page);
-            let step = page.and_then(|(_, page)| page.steps.get(usize::try_from(id.n).ok()?));
+            let page = self.pages.get(&id.page());
+            let step = page.and_then(|(_, page)| page.steps.get(usize::try_from(id.n()).ok()?));
             let rule = step.filter(|step| step.rule.is_some());
             self.ended.push_back(SimulatedMessage {
                 at: *at,

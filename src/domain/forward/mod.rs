@@ -68,7 +68,7 @@ impl Object for Forward {
     }
 
     fn references(&self) -> Vec<ObjectId> {
-        vec![self.service.0]
+        vec![self.service.object_id()]
     }
 
     fn table(state: &State) -> &Table<Self> {
@@ -115,7 +115,7 @@ impl ObjectRules for Forward {
     }
 
     fn with_references(&self, ids: &[ObjectId]) -> Box<StoredObject> {
-        Self { service: ids.first().map_or(self.service, |id| ServiceId(*id)), ..self.clone() }.stored()
+        Self { service: ids.first().map_or(self.service, |id| ServiceId::from(*id)), ..self.clone() }.stored()
     }
 }
 

@@ -145,7 +145,7 @@ mod tests {
             queue.push(Arc::new(QueuedEvent {
                 at: START,
                 action: EventAction::Trigger,
-                dedup_key: DedupKey((*key).into()),
+                dedup_key: DedupKey::new(*key),
                 excerpt: excerpt.clone(),
                 trigger: None,
             }));

@@ -274,7 +274,7 @@ impl State {
     }
 
     pub fn integration(&self, id: IntegrationId) -> Option<(&Arc<Service>, &Integration)> {
-        self.services.referrers(id.0).find_map(|service| Some((service, service.integration(id)?)))
+        self.services.referrers(id.object_id()).find_map(|service| Some((service, service.integration(id)?)))
     }
 
     pub fn integration_with_key(&self, key: RoutingKey) -> Option<(&Arc<Service>, &Integration)> {

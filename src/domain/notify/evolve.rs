@@ -18,9 +18,9 @@ pub fn evolve(state: &mut State, fact: &Fact) {
     match fact {
         Fact::PagePlanned(paged) => page_planned(state, paged),
         Fact::NotificationPlanned { id, due, contact, may_repeat } => {
-            let Some(page) = state.pages.get_mut(&id.page).map(Arc::make_mut) else { return };
-            page.open.push(id.n);
-            page.next = page.next.max(id.n + 1);
+            let Some(page) = state.pages.get_mut(&id.page()).map(Arc::make_mut) else { return };
+            page.open.push(id.n());
+            page.next = page.next.max(id.n() + 1);
             page.spare.retain(|spare| spare.id != contact.id);
             state.counts.planned += 1;
             insert(state, *id, message(contact, *due, *may_repeat, false));
@@ -122,7 +122,7 @@ fn page_planned(state: &mut State, paged: &UserPaged) {
     state.counts.pages += 1;
     for (n, step) in (0..steps).zip(&paged.steps) {
         let alone = goes_alone(state, paged, step, is_first);
-        let id = NotificationId { page: paged.page, n };
+        let id = NotificationId::new(paged.page, n);
         state.counts.planned += 1;
         insert(state, id, message(&step.contact, step.due, paged.may_repeat, alone));
     }
@@ -147,7 +147,7 @@ fn goes_alone(state: &State, paged: &UserPaged, step: &PageStep, is_first: bool)
 fn stands_in_for_first(state: &State, id: NotificationId, message: &Notification, due: Timestamp) -> bool {
     let spec = message.contact.channel.spec();
     let is_free = spec.bundles && !spec.rings && !state.is_limited(message.queue_id(), due);
-    let mut others = state.pages.get(&id.page).into_iter().flat_map(|page| page.open_ids(id.page));
+    let mut others = state.pages.get(&id.page()).into_iter().flat_map(|page| page.open_ids(id.page()));
     state.format >= RANKS_FORMAT
         && is_free
         && others.any(|id| state.notifications.get(&id).is_some_and(|it| it.alone))
@@ -207,9 +207,9 @@ fn ended(state: &mut State, id: NotificationId, outcome: &NotifyOutcome, at: Tim
     if let NotifyOutcome::Sent { receipt } = outcome
         && state.format >= RANKS_FORMAT
     {
-        await_report(state, id.page, &message, receipt, at.plus(REPORT_TIMEOUT));
+        await_report(state, id.page(), &message, receipt, at.plus(REPORT_TIMEOUT));
     }
-    if let Some(page) = state.pages.get_mut(&id.page).map(Arc::make_mut) {
+    if let Some(page) = state.pages.get_mut(&id.page()).map(Arc::make_mut) {
         page.reached |= matches!(outcome, NotifyOutcome::Sent { .. });
         page.unknown |= matches!(outcome, NotifyOutcome::Unknown { .. });
         page.may_repeat |= page.unknown;
@@ -274,13 +274,13 @@ fn mark_delivered(state: &mut State) {
 
 /// Removes an ended notification from its page.
 fn close(state: &mut State, id: NotificationId, message: &Notification) {
-    if let Some(page) = state.pages.get_mut(&id.page).map(Arc::make_mut) {
-        page.open.retain(|n| *n != id.n);
+    if let Some(page) = state.pages.get_mut(&id.page()).map(Arc::make_mut) {
+        page.open.retain(|n| *n != id.n());
         if !page.tried.contains(&message.contact.id) {
             page.tried.push(message.contact.id);
         }
     }
-    forget_page(state, id.page);
+    forget_page(state, id.page());
 }
 
 fn forget_page(state: &mut State, id: PageId) {

@@ -10,14 +10,28 @@ use crate::incident::PageId;
 /// Identifies a notification by its page and its number there.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NotificationId {
-    pub page: PageId,
+    page: PageId,
+    n: u32,
+}
+
+impl NotificationId {
+    pub const fn new(page: PageId, n: u32) -> Self {
+        Self { page, n }
+    }
+
+    pub const fn page(self) -> PageId {
+        self.page
+    }
+
     /// From 0: first those that were planned with the page, then those added later.
-    pub n: u32,
+    pub const fn n(self) -> u32 {
+        self.n
+    }
 }
 
 impl fmt::Display for NotificationId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}-{}", self.page.epoch, self.page.n, self.n)
+        write!(f, "{}-{}-{}", self.page.epoch(), self.page.n(), self.n)
     }
 }
 
@@ -40,7 +54,7 @@ impl FromStr for NotificationId {
         let mut part = || parts.next().and_then(|part| part.parse::<u64>().ok()).ok_or_else(invalid);
         let (epoch, page, n) = (part()?, part()?, part()?);
         Ok(Self {
-            page: PageId { epoch: u32::try_from(epoch).map_err(|_| invalid())?, n: page },
+            page: PageId::new(u32::try_from(epoch).map_err(|_| invalid())?, page),
             n: u32::try_from(n).map_err(|_| invalid())?,
         })
     }

@@ -201,12 +201,12 @@ impl State {
 
     /// Pages about an incident, in order of paging.
     pub fn pages_of(&self, number: IncidentNumber) -> impl Iterator<Item = PageId> {
-        let pages = self.by_incident.range((number, PageId { epoch: 0, n: 0 })..);
+        let pages = self.by_incident.range((number, PageId::new(0, 0))..);
         pages.take_while(move |(of, _)| *of == number).map(|(_, page)| *page)
     }
 
     pub fn rank(&self, id: NotificationId) -> Rank {
-        self.pages.get(&id.page).map_or(Rank::Ordinary, |page| page.rank())
+        self.pages.get(&id.page()).map_or(Rank::Ordinary, |page| page.rank())
     }
 
     /// Until when earlier messages to the same contact method hold back a planned notification.
@@ -240,7 +240,7 @@ impl Page {
 
     /// Ids of its open notifications.
     pub fn open_ids(&self, page: PageId) -> impl Iterator<Item = NotificationId> {
-        self.open.iter().map(move |n| NotificationId { page, n: *n })
+        self.open.iter().map(move |n| NotificationId::new(page, *n))
     }
 }
 

@@ -178,11 +178,11 @@ mod tests {
             duration_seconds: hours * 3600,
         };
         let layer = Layer {
-            id: LayerId(ObjectId::FIRST),
+            id: LayerId::from(ObjectId::FIRST),
             name: "layer".into(),
             start: at(0),
             end: None,
-            users: vec![UserId(ObjectId::FIRST)],
+            users: vec![UserId::from(ObjectId::FIRST)],
             rotation_virtual_start: at(0),
             turn: Duration::from_secs(DAY),
             restrictions: vec![daily(12, 8), daily(8, 6)],

@@ -84,8 +84,8 @@ impl Object for Schedule {
     }
 
     fn references(&self) -> Vec<ObjectId> {
-        let layers = self.layers.iter().flat_map(|layer| &layer.users).map(|id| id.0);
-        layers.chain(self.overrides.iter().map(|entry| entry.user.0)).collect()
+        let layers = self.layers.iter().flat_map(|layer| &layer.users).map(|id| id.object_id());
+        layers.chain(self.overrides.iter().map(|entry| entry.user.object_id())).collect()
     }
 
     fn table(state: &State) -> &Table<Self> {
@@ -217,7 +217,7 @@ impl Object for Feed {
 
     /// Feeds have no name: the id.
     fn name(&self) -> &str {
-        self.id.0.as_str()
+        self.id.as_str()
     }
 
     fn created_at(&self) -> Timestamp {
@@ -230,8 +230,8 @@ impl Object for Feed {
 
     fn references(&self) -> Vec<ObjectId> {
         vec![match self.of {
-            FeedScope::User(id) => id.0,
-            FeedScope::Schedule(id) => id.0,
+            FeedScope::User(id) => id.object_id(),
+            FeedScope::Schedule(id) => id.object_id(),
         }]
     }
 
@@ -284,7 +284,7 @@ impl Object for Calendar {
     }
 
     fn references(&self) -> Vec<ObjectId> {
-        self.users.iter().map(|id| id.0).collect()
+        self.users.iter().map(|id| id.object_id()).collect()
     }
 
     fn table(state: &State) -> &Table<Self> {

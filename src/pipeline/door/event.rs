@@ -94,7 +94,7 @@ fn read_valid(body: &[u8], key_given: bool) -> Option<ParsedEvent> {
     Some(ParsedEvent {
         routing_key,
         action,
-        dedup_key: key.map(|key| DedupKey(key.into())),
+        dedup_key: key.map(DedupKey::new),
         excerpt: digest,
         assumed: assumed.map(|text| ellipsis(&text, ASSUMED_CHARS_MAX)),
     })

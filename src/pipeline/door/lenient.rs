@@ -40,7 +40,7 @@ pub fn severity(word: &str) -> Option<Severity> {
 
 /// The dedup key that an event with this one gets.
 pub fn dedup_key(key: &str) -> DedupKey {
-    DedupKey(normalize::shortened(key.to_owned()).into())
+    DedupKey::new(normalize::shortened(key.to_owned()))
 }
 
 /// The fields of an object that probably say what those of an event do; `null` where there is none.

@@ -112,7 +112,7 @@ mod tests {
             id: Uuid::from_u128(7),
             at: Timestamp::from_millis(5),
             len,
-            dedup_key: Some(DedupKey("k".into())),
+            dedup_key: Some(DedupKey::new("k")),
             routing_key: None,
             sent_as: None,
             ping: None,

@@ -15,7 +15,11 @@ fn understood(body: &[u8]) -> Result<(String, String, Option<Value>), EventError
         || "-".to_owned(),
         |it| format!("{} {} {}", it.severity.as_str(), it.source, it.summary),
     );
-    let said = format!("{:?} {} {digest}", parsed.action, parsed.dedup_key.map_or("-".into(), |key| key.0));
+    let said = format!(
+        "{:?} {} {digest}",
+        parsed.action,
+        parsed.dedup_key.map_or("-".into(), |key| key.to_string())
+    );
     let assumed = parsed.assumed.as_deref().unwrap_or_default().to_owned();
     Ok((said, assumed, anew.map(|body| serde_json::from_slice(&body).unwrap())))
 }

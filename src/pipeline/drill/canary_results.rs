@@ -183,7 +183,7 @@ mod tests {
     /// Delivered once, as this many messages.
     fn taken(taken: u64) -> CanaryStatus {
         CanaryStatus {
-            incident: Some(IncidentNumber(7)),
+            incident: Some(IncidentNumber::new(7)),
             delivered: taken,
             repeated: taken.saturating_sub(1),
         }
@@ -231,11 +231,11 @@ mod tests {
         let n = results.sent(Phase::Before, secs(0));
         results.answered(n, true, secs(1));
         results.update(secs(1), |_, _| CanaryStatus {
-            incident: Some(IncidentNumber(3)),
+            incident: Some(IncidentNumber::new(3)),
             ..CanaryStatus::default()
         });
         results.update(secs(2), |_, number| {
-            assert_eq!(number, Some(IncidentNumber(3)));
+            assert_eq!(number, Some(IncidentNumber::new(3)));
             taken(1)
         });
         assert!(results.is_settled());

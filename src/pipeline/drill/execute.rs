@@ -105,7 +105,7 @@ impl<'a> RunningDrill<'a> {
         let number = within(&*clock, STEP_MAX, announce)
             .await
             .unwrap_or_else(|| Err("this process did not open its incident in time".to_owned()))?;
-        self.drill.incident_number = Some(number.0);
+        self.drill.incident_number = Some(number.get());
         self.note("announced: canaries are sent before, during and after").await;
         Ok(())
     }
@@ -263,7 +263,7 @@ impl<'a> RunningDrill<'a> {
         let (number, text) = (self.drill.incident_number, text.to_owned());
         Box::pin(async move {
             let Some(number) = number else { return };
-            let noted = within(&*clock, STEP_MAX, host.note(IncidentNumber(number), &text)).await;
+            let noted = within(&*clock, STEP_MAX, host.note(IncidentNumber::new(number), &text)).await;
             if let Some(Err(reason)) = noted {
                 tracing::warn!(reason, "a note about a drill was not written");
             }

@@ -201,7 +201,7 @@ fn effect(
                 EventAction::Acknowledge | EventAction::Resolve => "no alert has this dedup key",
             };
             let alert = integration.and_then(|it| find_alert(state, it, key, address));
-            let about = format!("{}: {}", action.as_str(), summary.as_ref().unwrap_or(&key.0));
+            let about = format!("{}: {}", action.as_str(), summary.as_deref().unwrap_or(key.as_str()));
             (about, alert.map_or_else(|| none.to_owned(), standing))
         }
     }
@@ -218,7 +218,7 @@ fn find_alert<'s>(
         |incident: &'s Arc<Incident>| incident.alerts.iter().rev().map(move |alert| (incident, alert));
     let mut newest = state.incidents.values().rev().flat_map(alerts).take(ALERTS_SEARCHED);
     newest.find(|(_, it)| it.first == address || it.latest == address).or_else(|| {
-        let bound = |number| (integration, key.clone(), IncidentNumber(number));
+        let bound = |number| (integration, key.clone(), IncidentNumber::new(number));
         let closed = state.closed_alerts.range(bound(0)..=bound(u64::MAX)).rev().map(|(.., number)| number);
         let numbers = state.open_alerts.get(&(integration, key.clone())).into_iter().chain(closed);
         let mut known = numbers.filter_map(|number| state.incidents.get(number)).flat_map(alerts);

@@ -161,7 +161,7 @@ impl EventIntake {
         let head = self.new_head(given.filter(|_| parsed.routing_key.is_none()), len);
         let sent_as = sent_as.map(|sent_as| event_id(sent_as, parsed.routing_key.or(given), parsed));
         // A retry gets the same key.
-        let generate = || DedupKey(sent_as.unwrap_or(head.id).simple().to_string().into());
+        let generate = || DedupKey::new(sent_as.unwrap_or(head.id).simple().to_string());
         let key = parsed.dedup_key.clone().unwrap_or_else(generate);
         // Processes that only read the first format would lose it, and one of them might decide.
         let sent_as = sent_as.filter(|_| self.deps.state.borrow().format >= 2);

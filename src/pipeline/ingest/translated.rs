@@ -130,7 +130,7 @@ impl EventIntake {
                     Some((id, action)) => Stored::Request {
                         id,
                         action,
-                        about: parsed.excerpt.map_or(key.0.clone(), |it| it.summary),
+                        about: parsed.excerpt.map_or_else(|| key.clone().into(), |it| it.summary),
                     },
                     None => Stored::event(&parsed, key.clone()),
                 };

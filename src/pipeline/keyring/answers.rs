@@ -54,9 +54,9 @@ impl AnswerGrant {
         let at = u32::try_from(self.sent_at.as_millis() / 1000).unwrap_or_default();
         let mut bytes = [id.to_be_bytes(), at.to_be_bytes()].concat();
         let mut last = 0;
-        for IncidentNumber(number) in self.incidents.iter().take(INCIDENTS_MAX) {
+        for number in self.incidents.iter().take(INCIDENTS_MAX).map(|number| number.get()) {
             varint(number.saturating_sub(last), &mut bytes);
-            last = *number;
+            last = number;
         }
         bytes
     }
@@ -68,7 +68,7 @@ impl AnswerGrant {
         while !rest.is_empty() {
             let (distance, left) = read_varint(rest)?;
             last = last.checked_add(distance)?;
-            incidents.push(IncidentNumber(last));
+            incidents.push(IncidentNumber::new(last));
             rest = left;
         }
         Some(Self {
@@ -144,7 +144,7 @@ mod tests {
     const NOW: Timestamp = Timestamp::from_millis(1_767_225_600_000);
 
     fn grant(contact: &str, incidents: &[u64]) -> AnswerGrant {
-        let incidents = incidents.iter().copied().map(IncidentNumber).collect();
+        let incidents = incidents.iter().copied().map(IncidentNumber::new).collect();
         AnswerGrant { contact_method: contact.parse().unwrap(), incidents, sent_at: NOW }
     }
 

@@ -165,14 +165,14 @@ mod tests {
         let before = Keyring::create(&path, &SystemIds).unwrap();
         let user = before.new_user_key(&SystemIds);
         let sealed = before.seal(&user, "ann@example.org", &SystemIds).unwrap();
-        let link = before.sign_link(IncidentNumber(1), &LinkGrant::new(NOW, Timestamp::EPOCH, false));
+        let link = before.sign_link(IncidentNumber::new(1), &LinkGrant::new(NOW, Timestamp::EPOCH, false));
 
         assert_eq!(rotate(&path, false, false, NOW, &SystemIds).unwrap(), RotationResult::Done);
         let after = Keyring::load(&path).unwrap();
         assert_ne!(after.current.id, before.current.id);
         assert_eq!(after.open(&user, &sealed).unwrap(), "ann@example.org");
         assert_eq!(after.fingerprint("ann@example.org"), sealed.fingerprint, "an address is known again");
-        assert!(after.read_link(IncidentNumber(1), &link).is_some());
+        assert!(after.read_link(IncidentNumber::new(1), &link).is_some());
         let anew = after.reseal(&user, &SystemIds).unwrap().unwrap();
         assert_eq!(after.reseal(&anew, &SystemIds).unwrap(), None);
 

@@ -96,7 +96,7 @@ impl Keyring {
 }
 
 fn signature(keys: &Keys, number: IncidentNumber, told: &str) -> String {
-    let message = [&number.0.to_be_bytes(), told.as_bytes()].concat();
+    let message = [&number.get().to_be_bytes(), told.as_bytes()].concat();
     URL_SAFE_NO_PAD.encode(&mac(&keys.links, &message)[..16])
 }
 
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     const NOW: Timestamp = Timestamp::from_millis(1_767_225_600_000);
-    const ONE: IncidentNumber = IncidentNumber(1);
+    const ONE: IncidentNumber = IncidentNumber::new(1);
 
     #[test]
     fn a_link_is_for_one_incident_and_some_weeks() {
@@ -130,7 +130,7 @@ mod tests {
         ] {
             assert_eq!(ring.read_link(ONE, &other), None, "{other}");
         }
-        assert_eq!(ring.read_link(IncidentNumber(2), &link), None);
+        assert_eq!(ring.read_link(IncidentNumber::new(2), &link), None);
         assert_eq!(Keyring::new([8; 32]).read_link(ONE, &link), None);
     }
 

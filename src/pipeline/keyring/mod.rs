@@ -112,7 +112,7 @@ impl Keyring {
     pub fn new_user_key(&self, ids: &dyn Ids) -> SealedKey {
         let mut key = [0; KEY_BYTES];
         ids.fill(&mut key);
-        SealedKey(Arc::from(self.envelope(&self.current.wrapping, &key, ids)))
+        SealedKey::new(self.envelope(&self.current.wrapping, &key, ids))
     }
 
     /// Seals a user's data. Fails if the user's key was sealed by another installation.
@@ -138,19 +138,19 @@ impl Keyring {
 
     /// Seals a user's key again with the newest key of the file; `None`: it is already.
     pub fn reseal(&self, user: &SealedKey, ids: &dyn Ids) -> Result<Option<SealedKey>, Error> {
-        if user.0.split_once('.').is_some_and(|(id, _)| id == self.current.id) {
+        if user.as_str().split_once('.').is_some_and(|(id, _)| id == self.current.id) {
             return Ok(None);
         }
         let key = self.user_key(user)?;
-        Ok(Some(SealedKey(Arc::from(self.envelope(&self.current.wrapping, &key, ids)))))
+        Ok(Some(SealedKey::new(self.envelope(&self.current.wrapping, &key, ids))))
     }
 
     fn user_key(&self, user: &SealedKey) -> Result<Vec<u8>, Error> {
-        let (id, _) = user.0.split_once('.').ok_or(Error::Damaged)?;
+        let (id, _) = user.as_str().split_once('.').ok_or(Error::Damaged)?;
         let keys = std::iter::once(&self.current).chain(&self.others).find(|keys| keys.id == id);
         let keys =
             keys.ok_or_else(|| Error::OtherKey { sealed: id.to_owned(), ours: self.current.id.clone() })?;
-        unseal(&keys.wrapping, &user.0)
+        unseal(&keys.wrapping, user.as_str())
     }
 
     fn user_cipher(&self, user: &SealedKey) -> Result<LessSafeKey, Error> {

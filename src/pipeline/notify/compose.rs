@@ -59,7 +59,7 @@ impl Links {
 /// Whether the state includes the claim's pages; otherwise it cannot say that they are not needed.
 pub(super) fn includes_pages(state: &State, claim: &Claim) -> bool {
     let epoch = state.account.as_ref().map_or(0, |account| account.epoch);
-    claim.ids().all(|id| (epoch, state.pages_total) >= (id.page.epoch, id.page.n))
+    claim.ids().all(|id| (epoch, state.pages_total) >= (id.page().epoch(), id.page().n()))
 }
 
 /// A notification that is still needed.
@@ -289,7 +289,8 @@ mod tests {
     #[test]
     fn links_lead_below_the_public_url() {
         let (links, keyring) = (Links::new("https://pd.example.org/"), Keyring::new([1; 32]));
-        let (number, pass) = (IncidentNumber(7), LinkGrant::new(Timestamp::EPOCH, Timestamp::EPOCH, false));
+        let (number, pass) =
+            (IncidentNumber::new(7), LinkGrant::new(Timestamp::EPOCH, Timestamp::EPOCH, false));
         let signature = keyring.sign_link(number, &pass);
         assert_eq!(links.page(number, &pass, &keyring), format!("https://pd.example.org/i/7?s={signature}"));
         assert_eq!(links.resource("Q1"), "https://pd.example.org/incidents/Q1");

@@ -79,7 +79,7 @@ mod tests {
     #[test]
     fn only_what_this_process_failed_at_is_left_and_only_for_a_while() {
         let (us, others) = (Uuid::from_u128(1), Uuid::from_u128(2));
-        let id = |n| NotificationId { page: PageId { epoch: 0, n }, n: 0 };
+        let id = |n| NotificationId::new(PageId::new(0, n), 0);
         let at = |s: i64| Timestamp::from_millis(s * 1000);
         let claimed = |process, n| Fact::NotificationsClaimed {
             ids: vec![id(n)],

@@ -19,7 +19,7 @@ const OPENED: Timestamp = Timestamp::from_millis(1_767_596_400_250);
 /// A page about one incident, to Ann.
 pub fn message() -> Message {
     Message {
-        id: NotificationId { page: PageId { epoch: 0, n: 12 }, n: 0 },
+        id: NotificationId::new(PageId::new(0, 12), 0),
         user: "PANN001".parse().expect("an id"),
         user_name: "Ann Ångström".into(),
         zone: Zone::named_or_utc("Europe/Berlin"),
@@ -41,8 +41,8 @@ pub fn message() -> Message {
 
 /// An incident that was opened by one alert.
 pub fn about(number: u64, title: &str) -> AboutIncident {
-    let number = IncidentNumber(number);
-    let id = IdKey([1, 2]).encode(LongId::Incident(number));
+    let number = IncidentNumber::new(number);
+    let id = IdKey::new([1, 2]).encode(LongId::Incident(number));
     let user = "PANN001".parse().expect("an id");
     AboutIncident {
         purpose: Purpose::Triggered,
@@ -101,7 +101,7 @@ fn alert(integration: IntegrationId, title: &str) -> Alert {
     let event = EventAddress { door: Uuid::nil(), seq: 1, index: 0 };
     Alert {
         integration,
-        dedup_key: DedupKey("db1/disk".into()),
+        dedup_key: DedupKey::new("db1/disk"),
         digest: EventExcerpt {
             summary: title.into(),
             source: "db1".into(),

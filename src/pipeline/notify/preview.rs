@@ -36,7 +36,7 @@ impl Previewer {
         channel: Channel,
     ) -> Option<Message> {
         let (id_key, user, now) = (state.account.as_ref()?.id_key, state.users.get(&user)?, self.clock.now());
-        let id = NotificationId { page: PageId { epoch: 0, n: 0 }, n: 0 };
+        let id = NotificationId::new(PageId::new(0, 0), 0);
         let purpose = match incident.status {
             Status::Acknowledged => Purpose::Reminder,
             Status::Triggered | Status::Resolved { .. } if incident.escalation.level > 1 => {
@@ -47,7 +47,7 @@ impl Previewer {
         let methods = &user.contact_methods;
         let method = methods.iter().find(|method| method.channel == channel).or(methods.first());
         let grant = AnswerGrant::new(
-            method.map_or(ContactMethodId(user.id.0), |method| method.id),
+            method.map_or(ContactMethodId::from(user.id.object_id()), |method| method.id),
             vec![incident.number],
             now,
             state.links_revoked_at,

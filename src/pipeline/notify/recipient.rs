@@ -77,9 +77,9 @@ impl Recipient {
         id: UserId,
         keyring: &Keyring,
     ) -> Result<Option<Self>, keyring::Error> {
-        let Some(subscriber) = state.subscriber(id.0) else { return Ok(None) };
+        let Some(subscriber) = state.subscriber(id.object_id()) else { return Ok(None) };
         let Endpoint { key, address, headers, secret, .. } = subscriber.endpoint();
-        let is_team = state.team_channels.contains_key(&id.0);
+        let is_team = state.team_channels.contains_key(&id.object_id());
         let own = (!is_team).then(|| Ok((Arc::from(SUBSCRIPTION_HEADER), id.to_string())));
         let header = |(name, value): &(Arc<str>, Sealed)| Ok((Arc::clone(name), keyring.open(key, value)?));
         // A team channel has the time zone of whoever set the installation up.
@@ -127,7 +127,7 @@ impl Recipient {
 /// Why a claim's recipient gets nothing any more, unless it is a user.
 pub(super) fn unsubscribed(state: &State, claim: &Claim, now: Timestamp) -> Option<&'static str> {
     let is_all = |purpose| claim.items.iter().all(|item| item.purpose == purpose);
-    let endpoint = state.subscriber(claim.user.0).map(Subscriber::endpoint);
+    let endpoint = state.subscriber(claim.user.object_id()).map(Subscriber::endpoint);
     if claim.contact.channel != Channel::Subscription {
         return (is_all(Purpose::Post) && endpoint.is_none()).then_some("the team channel was deleted");
     }

@@ -88,7 +88,7 @@ impl Claim {
     /// Builds the claim of these ids from the state; `None` if the state knows none of them.
     fn read(ids: &[NotificationId], deadline: Timestamp, state: &State, monotonic: Duration) -> Option<Self> {
         let known =
-            |id: &NotificationId| Some((*id, state.notifications.get(id)?, state.pages.get(&id.page)?));
+            |id: &NotificationId| Some((*id, state.notifications.get(id)?, state.pages.get(&id.page())?));
         let known: Vec<_> = ids.iter().filter_map(known).collect();
         let (_, message, page) = known.first()?;
         Some(Self {

@@ -182,5 +182,5 @@ impl Stage for Notify {
 
 /// Unique for each notification.
 fn head(id: NotificationId) -> u128 {
-    (u128::from(id.page.epoch) << 96) | (u128::from(id.page.n) << 32) | u128::from(id.n)
+    (u128::from(id.page().epoch()) << 96) | (u128::from(id.page().n()) << 32) | u128::from(id.n())
 }

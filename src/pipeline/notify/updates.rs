@@ -178,7 +178,7 @@ fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessag
                 (*user, *contact_method, channel, outcome)
             }
             LogEntryKind::Informed { to: Audience::TeamChannel { id, .. }, channel, outcome } => {
-                (UserId(*id), ContactMethodId(*id), channel, outcome)
+                (UserId::from(*id), ContactMethodId::from(*id), channel, outcome)
             }
             _ => return None,
         };
@@ -208,7 +208,7 @@ fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
     let pass = LinkGrant::new(sent.sent_at, state.links_revoked_at, false);
     let context = MessageContext { keyring: &deps.keyring, links: &deps.links };
     // Only new messages have ids.
-    let id = NotificationId { page: PageId { epoch: 0, n: 0 }, n: 0 };
+    let id = NotificationId::new(PageId::new(0, 0), 0);
     let blank = |to: Recipient| to.blank_message(id, &deps.links, deps.clock.now());
     if let Some(team) = Recipient::of_object(state, sent.user, &deps.keyring).ok()? {
         let about = sent.incidents.iter().filter_map(|number| {

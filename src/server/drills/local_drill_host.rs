@@ -167,7 +167,7 @@ impl LocalDrillHost {
             }
             None => {
                 let create = Operation::CreatePolicy(Box::new(change));
-                internal_service::create(&self.commands, create).await.map(PolicyId)
+                internal_service::create(&self.commands, create).await.map(PolicyId::from)
             }
         }
     }
@@ -190,7 +190,7 @@ impl LocalDrillHost {
             }
             None => {
                 let create = Operation::CreateService(Box::new(change));
-                ServiceId(internal_service::create(&self.commands, create).await?)
+                ServiceId::from(internal_service::create(&self.commands, create).await?)
             }
         };
         if known.is_none_or(|service| service.integrations.is_empty()) {
@@ -221,15 +221,15 @@ fn open_alerts<'a>(
     state: &'a State,
     prefix: &str,
 ) -> impl Iterator<Item = (&'a str, IncidentNumber)> + use<'a> {
-    let from = internal_service::find_integration(state, NAME).map(|it| (it.id, DedupKey(Arc::from(prefix))));
+    let from = internal_service::find_integration(state, NAME).map(|it| (it.id, DedupKey::new(prefix)));
     let prefix = prefix.to_owned();
     from.into_iter().flat_map(move |from| {
         let (id, prefix) = (from.0, prefix.clone());
         state
             .open_alerts
             .range(from..)
-            .take_while(move |((of, key), _)| *of == id && key.0.starts_with(&prefix))
-            .map(|((_, key), number)| (&*key.0, *number))
+            .take_while(move |((of, key), _)| *of == id && key.as_str().starts_with(&prefix))
+            .map(|((_, key), number)| (key.as_str(), *number))
     })
 }
 
@@ -310,7 +310,7 @@ impl DrillHost for LocalDrillHost {
         let state = self.state();
         let known = || {
             let id = internal_service::find_integration(&state, NAME)?.id;
-            state.open_alerts.get(&(id, DedupKey(Arc::from(key)))).copied()
+            state.open_alerts.get(&(id, DedupKey::new(key))).copied()
         };
         let number = number.or_else(known);
         let incident = number.and_then(|number| state.incidents.get(&number));

@@ -74,7 +74,7 @@ pub(crate) async fn create_installation(
         std::env::var("USER").ok().filter(|user| !user.trim().is_empty()).unwrap_or("admin".to_owned());
     let user_key = keyring.new_user_key(ids);
     let founding = Bootstrap {
-        id_key: IdKey([ids.random(), ids.random()]),
+        id_key: IdKey::new([ids.random(), ids.random()]),
         console: keyring.seal(&user_key, CONSOLE_ADDRESS, ids)?,
         user: NewUser {
             email: keyring.seal(&user_key, &format!("{user}@localhost"), ids)?,

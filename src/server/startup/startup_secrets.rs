@@ -53,9 +53,10 @@ pub(crate) async fn reseal_user_keys(
         return;
     }
     let users = state.users.values().map(|user| (user.id, &user.key));
-    let others = state.subscribers().map(|(id, subscriber)| (UserId(id), &subscriber.endpoint().key));
+    let others = state.subscribers().map(|(id, subscriber)| (UserId::from(id), &subscriber.endpoint().key));
     let integrations = state.services.values().flat_map(|service| &service.integrations);
-    let signed = integrations.filter_map(|it| Some((UserId(it.id.0), &it.secret.as_ref()?.key)));
+    let signed =
+        integrations.filter_map(|it| Some((UserId::from(it.id.object_id()), &it.secret.as_ref()?.key)));
     let renewed = users.chain(others).chain(signed).filter_map(|(user, key)| {
         let after = data_dir.keyring.reseal(key, ids).ok()??;
         Some(ResealedKey { user, before: key.clone(), after })

@@ -88,7 +88,9 @@ async fn create_service(commands: &CommandIntake, state: &State, ids: &dyn Ids) 
                 escalation_policy: Some(policy.ok_or("there is no escalation policy")?.id),
                 ..ServiceChange::default()
             };
-            ServiceId(internal_service::create(commands, Operation::CreateService(Box::new(change))).await?)
+            ServiceId::from(
+                internal_service::create(commands, Operation::CreateService(Box::new(change))).await?,
+            )
         }
     };
     internal_service::add_integration(commands, ids, service, "pd watches itself").await
@@ -199,7 +201,7 @@ impl MonitorHost for LocalMonitorHost {
     fn last_triggered(&self, key: &str) -> Option<Timestamp> {
         let state = Arc::clone(&self.sources.incidents.state.borrow());
         let integration = internal_service::find_integration(&state, SERVICE)?.id;
-        let key = DedupKey(Arc::from(key));
+        let key = DedupKey::new(key);
         let number = state.open_alerts.get(&(integration, key.clone()))?;
         let incident = state.incidents.get(number)?;
         let alerts =

@@ -64,7 +64,7 @@ impl UserSets {
 
 /// A service's id as a number: its six digits of base 36 are less than 2^32.
 pub(super) fn service_code(service: ServiceId) -> u32 {
-    u32::from_str_radix(&service.0.as_str()[1..], 36).expect("the alphabet of ids is base 36")
+    u32::from_str_radix(&service.as_str()[1..], 36).expect("the alphabet of ids is base 36")
 }
 
 impl Index {
@@ -130,13 +130,13 @@ impl Index {
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = (IncidentNumber, &Entry)> {
         self.chunks.iter().flat_map(|(chapter, entries)| {
             let first = chapter * CHUNK;
-            entries.iter().map(move |entry| (IncidentNumber(first + u64::from(entry.offset)), entry))
+            entries.iter().map(move |entry| (IncidentNumber::new(first + u64::from(entry.offset)), entry))
         })
     }
 }
 
 fn place(number: IncidentNumber) -> (u64, u16) {
-    (number.0 / CHUNK, u16::try_from(number.0 % CHUNK).expect("a chapter is smaller than 2^16"))
+    (number.get() / CHUNK, u16::try_from(number.get() % CHUNK).expect("a chapter is smaller than 2^16"))
 }
 
 #[cfg(test)]

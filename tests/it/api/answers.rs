@@ -47,7 +47,7 @@ async fn create_user(world: &Fixture, name: &str, role: &str) {
 }
 
 fn grant(world: &Fixture, name: &str, incidents: &[u64]) -> AnswerGrant {
-    let incidents = incidents.iter().copied().map(IncidentNumber).collect();
+    let incidents = incidents.iter().copied().map(IncidentNumber::new).collect();
     let revoked_at = world.state().links_revoked_at;
     AnswerGrant::new(user(world, name).contact_methods[0].id, incidents, START, revoked_at)
 }
@@ -201,7 +201,7 @@ async fn a_request_for_help_is_answered() {
     create_user(&world, "bob", "user").await;
     let users = vec![user(&world, "bob").id];
     let ask = Operation::RequestResponders {
-        incident: IncidentNumber(1),
+        incident: IncidentNumber::new(1),
         message: "you know <this> disk".into(),
         users,
         policies: Vec::new(),
@@ -360,8 +360,8 @@ async fn send_texts(world: &Fixture, sent: &[(&str, u64, u64)]) {
     let method = eve.contact_methods.iter().find(|method| method.channel == Channel::Sms).unwrap().id;
     for (n, (receipt, number, seconds)) in (0..).zip(sent.iter().copied()) {
         world.notify(notify::Fact::NotificationEnded {
-            id: NotificationId { page: PageId { epoch: 0, n: 1000 + n }, n: 0 },
-            number: IncidentNumber(number),
+            id: NotificationId::new(PageId::new(0, 1000 + n), 0),
+            number: IncidentNumber::new(number),
             user: eve.id,
             channel: Channel::Sms,
             contact_method: method,

@@ -320,7 +320,7 @@ impl Fixture {
             sent_as: None,
             routing_key: routing_key(),
             action,
-            dedup_key: DedupKey(key.into()),
+            dedup_key: DedupKey::new(key),
             digest: (action == EventAction::Trigger).then_some(digest),
             assumptions: None,
             body: RawBody(body.into()),
@@ -329,7 +329,7 @@ impl Fixture {
 
     /// Moves a resolved incident to the archive.
     pub(super) async fn archive_incident(&self, number: u64) {
-        let number = IncidentNumber(number);
+        let number = IncidentNumber::new(number);
         self.copy_to_archive(number).await;
         let revision = self.state().incidents[&number].revision;
         self.stage.decide(Input::Archived { number, revision });
@@ -437,7 +437,7 @@ fn bootstrap(keyring: &Keyring, ids: &dyn Ids) -> Bootstrap {
     let seal = |text: &str| keyring.seal(&key, text, ids).unwrap();
     let (email, console) = (seal("Eve@example.org"), seal("console"));
     Bootstrap {
-        id_key: IdKey([1, 2]),
+        id_key: IdKey::new([1, 2]),
         user: NewUser {
             key,
             name: "eve".into(),

@@ -282,10 +282,10 @@ async fn many_are_changed_or_none() {
 async fn sending_back_what_was_read_changes_nothing() {
     let world = Fixture::new();
     world.send_event(EventAction::Trigger, "db");
-    let before = world.state().incidents[&IncidentNumber(1)].clone();
+    let before = world.state().incidents[&IncidentNumber::new(1)].clone();
     let read = world.get("/incidents/1").await;
     world.call("PUT", "/incidents/1", Some(read)).await.expect(200);
-    assert_eq!(world.state().incidents[&IncidentNumber(1)], before);
+    assert_eq!(world.state().incidents[&IncidentNumber::new(1)], before);
 }
 
 #[tokio::test]
@@ -399,7 +399,7 @@ async fn people_read_a_page_behind_a_signed_link() {
     }
     let pass =
         LinkGrant::new(Timestamp::EPOCH.plus(Duration::from_secs(20_454 * 86_400)), Timestamp::EPOCH, false);
-    let gone = format!("/i/9?s={}", world.keyring.sign_link(IncidentNumber(9), &pass));
+    let gone = format!("/i/9?s={}", world.keyring.sign_link(IncidentNumber::new(9), &pass));
     assert_eq!(world.send("GET", &gone, &[], None).await.status.as_u16(), 404);
 }
 

@@ -29,7 +29,7 @@ async fn six_incidents() -> Fixture {
     for number in 1..=3 {
         world.archive_incident(number).await;
     }
-    world.copy_to_archive(IncidentNumber(4)).await;
+    world.copy_to_archive(IncidentNumber::new(4)).await;
     world
 }
 

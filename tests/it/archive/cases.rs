@@ -34,8 +34,8 @@ async fn what_was_put_is_got() {
     on_each(async |archive| {
         let closed = Closed { dedup_key: Some("disk".into()), ..Closed::new(5, 100) }.build();
         archive.put(vec![closed.clone()]).await.unwrap();
-        assert_eq!(archive.get(IncidentNumber(5)).await.unwrap().as_ref(), Some(closed.as_ref()));
-        assert_eq!(archive.get(IncidentNumber(6)).await.unwrap(), None);
+        assert_eq!(archive.get(IncidentNumber::new(5)).await.unwrap().as_ref(), Some(closed.as_ref()));
+        assert_eq!(archive.get(IncidentNumber::new(6)).await.unwrap(), None);
     })
     .await;
 }
@@ -51,7 +51,7 @@ async fn the_higher_revision_stays() {
         };
         put(archive, &[of(2, 20, "two"), of(1, 10, "one")]).await;
         put(archive, &[of(3, 30, "three"), of(2, 20, "two"), of(3, 31, "other")]).await;
-        let kept = archive.get(IncidentNumber(1)).await.unwrap().unwrap();
+        let kept = archive.get(IncidentNumber::new(1)).await.unwrap().unwrap();
         assert_eq!((kept.incident.revision, kept.incident.service), (3, service(30)));
         for (text, expected) in [("one", vec![]), ("two", vec![]), ("three", numbers([1])), ("other", vec![])]
         {
@@ -159,7 +159,7 @@ async fn the_oldest_expire_first() {
             assert_eq!(listed(archive, &Filter::default()).await, left);
         }
         assert_eq!(archive.by_key(&key("disk"), 10).await.unwrap(), numbers([4]));
-        assert_eq!(archive.get(IncidentNumber(1)).await.unwrap(), None);
+        assert_eq!(archive.get(IncidentNumber::new(1)).await.unwrap(), None);
         assert_eq!(archive.event(event(1, 0, 1, 0).address).await.unwrap(), None);
         assert!(archive.event(event(1, 1, 0, 0).address).await.unwrap().is_some());
         assert_eq!(archive.expire(at(401), 10).await.unwrap(), 2);

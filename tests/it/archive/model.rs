@@ -201,7 +201,7 @@ async fn same_list(
 /// Compares all results for the few numbers, keys and addresses that occur in histories.
 async fn same_content(archive: &dyn Archive, model: &dyn Archive) -> Result<(), TestCaseError> {
     same_list(archive, model, &Filter::default(), Sort::default(), 1000).await?;
-    for number in (1..30).chain(1015..1035).chain(5000..5004).map(IncidentNumber) {
+    for number in (1..30).chain(1015..1035).chain(5000..5004).map(IncidentNumber::new) {
         prop_assert_eq!(archive.get(number).await.unwrap(), model.get(number).await.unwrap());
     }
     for text in ["a", "b", "ü", "nul\0nul", "", "c"] {

@@ -23,9 +23,9 @@ async fn reopening_keeps_everything() {
     archive.put_events(vec![kept.clone()]).await.unwrap();
     drop(archive);
     let archive = open(folder.path());
-    assert_eq!(archive.get(IncidentNumber(1)).await.unwrap().as_ref(), Some(closed.as_ref()));
+    assert_eq!(archive.get(IncidentNumber::new(1)).await.unwrap().as_ref(), Some(closed.as_ref()));
     assert_eq!(archive.event(kept.address).await.unwrap(), Some(kept));
-    assert_eq!(archive.by_key(&key("disk"), 9).await.unwrap(), vec![IncidentNumber(1)]);
+    assert_eq!(archive.by_key(&key("disk"), 9).await.unwrap(), vec![IncidentNumber::new(1)]);
     assert_eq!(archive.count(&Filter::default()).await.unwrap(), 1);
 }
 
@@ -80,7 +80,7 @@ async fn many_write_and_read_at_once() {
         // Each task reads what it has written, once that is confirmed.
         let own = Filter { since: None, ..Filter::default() };
         assert!(archive.count(&own).await.unwrap() >= 1);
-        assert!(archive.get(IncidentNumber(n)).await.unwrap().is_some());
+        assert!(archive.get(IncidentNumber::new(n)).await.unwrap().is_some());
     }))
     .await;
     assert_eq!(archive.count(&Filter::default()).await.unwrap(), 300);
@@ -93,7 +93,7 @@ async fn a_damaged_document_is_told_from_a_missing_one() {
     archive.put(vec![Closed::new(1, 0).build()]).await.unwrap();
     let other = rusqlite::Connection::open(folder.path().join("archive.db")).unwrap();
     other.execute("UPDATE document SET body = x'7b' WHERE number = 1", []).unwrap();
-    assert!(matches!(archive.get(IncidentNumber(1)).await, Err(Error::Damaged(_))));
+    assert!(matches!(archive.get(IncidentNumber::new(1)).await, Err(Error::Damaged(_))));
 }
 
 #[tokio::test]
@@ -104,8 +104,8 @@ async fn the_memory_archive_fails_as_it_is_told() {
     for (number, outcome, kept) in [(1, FailureKind::NotDone, false), (2, FailureKind::Unknown, true)] {
         archive.fail_with(Some(unavailable(outcome)));
         assert_eq!(put(number).await, Err(unavailable(outcome)));
-        assert_eq!(archive.get(IncidentNumber(number)).await, Err(unavailable(outcome)));
+        assert_eq!(archive.get(IncidentNumber::new(number)).await, Err(unavailable(outcome)));
         archive.fail_with(None);
-        assert_eq!(archive.get(IncidentNumber(number)).await.unwrap().is_some(), kept);
+        assert_eq!(archive.get(IncidentNumber::new(number)).await.unwrap().is_some(), kept);
     }
 }

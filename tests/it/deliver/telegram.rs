@@ -67,7 +67,7 @@ async fn a_button_names_any_incident() {
     for (n, number) in [1, 12_345, (1 << 38) - 1].into_iter().enumerate() {
         let contact = "PZZZZZZ".parse().unwrap();
         let now = Timestamp::from_millis(4_200_000_000_000);
-        let grant = AnswerGrant::new(contact, vec![IncidentNumber(number)], now, Timestamp::EPOCH);
+        let grant = AnswerGrant::new(contact, vec![IncidentNumber::new(number)], now, Timestamp::EPOCH);
         let token = Some(Keyring::new([7; 32]).sign_answer(&grant));
         let message = Message { address: ANN.to_string(), token, ..fixture::message() };
         let outcome = transports.by_channel[&Channel::Telegram].send(&message).await;

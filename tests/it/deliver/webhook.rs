@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use pd_channels::receivers::Settings;
 use pd_channels::webhook::Webhook;
+use pd_domain::notify::NotificationId;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
 use super::{clock, outcome_text};
@@ -170,7 +171,7 @@ async fn connections_are_used_again() {
     let sent = stream::iter(0..count)
         .map(|n| {
             let (webhook, mut message) = (webhook.clone(), message(&url));
-            message.id.n = n;
+            message.id = NotificationId::new(message.id.page(), n);
             async move { webhook.send(&message).await }
         })
         .buffer_unordered(at_once)

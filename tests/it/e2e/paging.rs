@@ -289,7 +289,7 @@ fn the_link_in_a_mail_opens_the_incidents_page_and_no_other() {
     // A valid link whose incident is no longer kept leads to a page that says so.
     let keyring = pd_pipeline::keyring::Keyring::load(&world.rig.data().join("key")).unwrap();
     let pass = LinkGrant::new(SystemClock::new().now(), Timestamp::EPOCH, false);
-    let signed = keyring.sign_link(pd_domain::id::IncidentNumber(77), &pass);
+    let signed = keyring.sign_link(pd_domain::id::IncidentNumber::new(77), &pass);
     assert_eq!(get(&format!("/i/77?s={signed}")).status, 404);
 }
 

@@ -148,7 +148,7 @@ impl Fixture {
         let keyring = Keyring::create(key_file, &SystemIds).unwrap();
         let key = keyring.new_user_key(&SystemIds);
         let founding = Bootstrap {
-            id_key: IdKey([1, 2]),
+            id_key: IdKey::new([1, 2]),
             console: keyring.seal(&key, "console", &SystemIds).unwrap(),
             user: NewUser {
                 email: keyring.seal(&key, "ann@localhost", &SystemIds).unwrap(),

@@ -37,7 +37,7 @@ async fn closed_incidents_move_to_the_archive_whole_and_once() {
     bench.clock.advance(DAY);
     bench.run_jobs().await;
     let inputs = take_stage_inputs(&mut bench);
-    let number = IncidentNumber(1);
+    let number = IncidentNumber::new(1);
     let revision = bench.incidents.state.incidents[&number].revision;
     assert_eq!(inputs, [Input::Archived { number, revision }]);
     let closed = bench.archive.get(number).await.unwrap().unwrap();

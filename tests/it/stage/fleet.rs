@@ -150,7 +150,7 @@ impl Fleet {
         };
         let method = ask(Operation::CreateContactMethod { user, method: Box::new(method) }).await;
         for urgency in [Urgency::High, Urgency::Low] {
-            let contact_method = ContactMethodId(method);
+            let contact_method = ContactMethodId::from(method);
             let rule =
                 NotificationRuleFields { urgency, delay: Duration::ZERO, contact_method, on: Occasion::Page };
             ask(Operation::CreateNotificationRule { user, rule }).await;

@@ -33,7 +33,7 @@ pub(super) fn bootstrap(world: &Fixture, routing_key: RoutingKey) -> Input {
     let (keyring, ids) = (Keyring::new([1; 32]), &*world.ids);
     let user_key = keyring.new_user_key(ids);
     let founding = Bootstrap {
-        id_key: IdKey([1, 2]),
+        id_key: IdKey::new([1, 2]),
         console: keyring.seal(&user_key, "console", ids).unwrap(),
         user: NewUser {
             email: keyring.seal(&user_key, "ann@example.com", ids).unwrap(),
@@ -113,7 +113,7 @@ async fn crashes(seed: u64) {
     world.clock.sleep(Duration::from_secs(5)).await;
     let state = last.state();
     let opened: BTreeSet<Arc<str>> =
-        state.incidents.values().map(|incident| incident.alerts[0].dedup_key.0.clone()).collect();
+        state.incidents.values().map(|incident| incident.alerts[0].dedup_key.clone().into()).collect();
     assert_eq!(opened, keys.iter().map(|key| Arc::from(key.as_str())).collect());
     assert_eq!(state.incidents.len(), keys.len());
     let triggers: u64 = state.incidents.values().map(|incident| incident.alerts[0].events).sum();

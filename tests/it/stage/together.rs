@@ -52,7 +52,7 @@ async fn a_thousand_commands_through_two_processes_that_race() {
         let count = || process.incidents.state.borrow().incidents.len();
         fleet.fixture.wait_until("all are incidents", || count() == 1000).await;
         let state = process.incidents.state.borrow().clone();
-        let numbers: Vec<u64> = state.incidents.keys().map(|number| number.0).collect();
+        let numbers: Vec<u64> = state.incidents.keys().map(|number| number.get()).collect();
         assert_eq!(numbers, (1..=1000).collect::<Vec<_>>(), "a number is missing or used twice");
         let titles: BTreeSet<_> = state.incidents.values().map(|incident| incident.title.clone()).collect();
         assert_eq!(titles.len(), 1000);

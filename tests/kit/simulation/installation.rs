@@ -69,13 +69,13 @@ impl InstallationBuilder {
         let key = self.keyring.new_user_key(&self.chance);
         let user = self.new_user(&key, "owner");
         let founding = Bootstrap {
-            id_key: IdKey([1, 2]),
+            id_key: IdKey::new([1, 2]),
             console: self.keyring.seal(&key, "console", &self.chance).expect("the key is our own"),
             user,
             routing_key: self.next_key(),
             token_sha256: "0".repeat(64).into(),
         };
-        let owner = UserId(self.create(Operation::Bootstrap(Box::new(founding))));
+        let owner = UserId::from(self.create(Operation::Bootstrap(Box::new(founding))));
         let ann = self.user("ann", &[(Channel::Email, 0), (Channel::Webhook, 30)]);
         let bob = self.user("bob", &[(Channel::Webhook, 0)]);
         let cyd = self.user("cyd", &[(Channel::Email, 0)]);
@@ -134,7 +134,7 @@ impl InstallationBuilder {
     fn user(&mut self, name: &str, rules: &[(Channel, u64)]) -> UserId {
         let key = self.keyring.new_user_key(&self.chance);
         let new = self.new_user(&key, name);
-        let user = UserId(self.create(Operation::CreateUser(Box::new(new))));
+        let user = UserId::from(self.create(Operation::CreateUser(Box::new(new))));
         for (n, (channel, after)) in rules.iter().enumerate() {
             let contact_method = self.method(user, &format!("{name}{n}"), *channel);
             for urgency in [Urgency::High, Urgency::Low] {
@@ -165,7 +165,7 @@ impl InstallationBuilder {
             send_short_email: false,
             secret: None,
         };
-        ContactMethodId(self.create(Operation::CreateContactMethod { user, method: Box::new(method) }))
+        ContactMethodId::from(self.create(Operation::CreateContactMethod { user, method: Box::new(method) }))
     }
 
     fn policy(&mut self, name: &str, loops: u8, levels: &[(u64, &[UserId])]) -> PolicyId {
@@ -176,7 +176,7 @@ impl InstallationBuilder {
             strategy: Strategy::AssignToEveryone,
             channels: Vec::new(),
         };
-        PolicyId(self.create(Operation::CreatePolicy(Box::new(PolicyChange {
+        PolicyId::from(self.create(Operation::CreatePolicy(Box::new(PolicyChange {
             name: Some(name.into()),
             num_loops: Some(loops),
             rules: Some(levels.iter().map(level).collect()),
@@ -185,7 +185,7 @@ impl InstallationBuilder {
     }
 
     fn service(&mut self, name: &str, policy: PolicyId, ack: Option<Duration>, auto: Option<Duration>) {
-        let service = ServiceId(self.create(Operation::CreateService(Box::new(ServiceChange {
+        let service = ServiceId::from(self.create(Operation::CreateService(Box::new(ServiceChange {
             name: Some(name.into()),
             escalation_policy: Some(policy),
             urgency_rule: Some(UrgencyRule::Constant(Urgency::High)),

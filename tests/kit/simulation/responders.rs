@@ -38,7 +38,7 @@ async fn act_on_incidents(town: Arc<SimulationRun>, chance: Rng, user: UserId, n
                 town.clock.sleep(chance.millis(500, 5000)).await;
                 continue;
             };
-            town.trace.log("somebody", (number.0, what), || {
+            town.trace.log("somebody", (number.get(), what), || {
                 format!("asks {} to {what} #{number}", machine_name(machine))
             });
             let asked_at = town.elapsed();

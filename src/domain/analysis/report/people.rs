@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn each_hour_counts_once_in_its_month_and_kind() {
-        let (zone, user) = (Zone::named_or_utc("Europe/Berlin"), UserId(ObjectId::FIRST));
+        let (zone, user) = (Zone::named_or_utc("Europe/Berlin"), UserId::from(ObjectId::FIRST));
         let at = |text: &str| zone.instant(text.parse().unwrap());
         let holidays = BTreeSet::from([jiff::civil::date(2026, 4, 3)]);
         let mut people = People {

@@ -212,8 +212,8 @@ proptest::proptest! {
 fn a_thousand_users_are_checked_in_one_go() {
     let (world, _) = run("schedule ops ann,bob 12h; policy @ops 30m / ann 30m");
     let mut state = world.state.clone();
-    let (key, ann) = (IdKey([7, 7]), world.user("ann"));
-    let users: Vec<UserId> = (0..1000).map(|n| UserId(key.object_id(n))).collect();
+    let (key, ann) = (IdKey::new([7, 7]), world.user("ann"));
+    let users: Vec<UserId> = (0..1000).map(|n| UserId::from(key.object_id(n))).collect();
     for id in &users {
         let user = crate::user::User { id: *id, ..state.users[&ann].as_ref().clone() };
         state.users.insert(Arc::new(user));
@@ -222,7 +222,7 @@ fn a_thousand_users_are_checked_in_one_go() {
     let (policy, service) = (state.policies[&world.policy].clone(), state.services[&world.service].clone());
     for n in 0..200u64 {
         let (schedule_id, policy_id) =
-            (ScheduleId(key.object_id(2000 + n)), PolicyId(key.object_id(3000 + n)));
+            (ScheduleId::from(key.object_id(2000 + n)), PolicyId::from(key.object_id(3000 + n)));
         let mut schedule = ops.as_ref().clone();
         schedule.id = schedule_id;
         let first = usize::try_from(n).unwrap() * 5;
@@ -235,7 +235,7 @@ fn a_thousand_users_are_checked_in_one_go() {
     }
     for n in 0..500u64 {
         let (id, escalation_policy) =
-            (ServiceId(key.object_id(4000 + n)), PolicyId(key.object_id(3000 + n % 200)));
+            (ServiceId::from(key.object_id(4000 + n)), PolicyId::from(key.object_id(3000 + n % 200)));
         let service = crate::service::Service { id, escalation_policy, ..service.as_ref().clone() };
         state.services.insert(Arc::new(service));
     }

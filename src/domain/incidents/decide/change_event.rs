@@ -23,7 +23,7 @@ pub(super) fn record(draft: &mut Draft, change: &IncomingChange) {
 
 /// For the incidents that were opened since `before`.
 pub(super) fn relate(draft: &mut Draft, before: &State) {
-    let new = draft.state.incidents.range((Excluded(IncidentNumber(before.incidents_total)), Unbounded));
+    let new = draft.state.incidents.range((Excluded(IncidentNumber::new(before.incidents_total)), Unbounded));
     let mut facts = Vec::new();
     for (number, incident) in new {
         let changes = related(&draft.state, incident.service, incident.created_at);

@@ -33,7 +33,7 @@ pub(super) fn record_outcome(
     recorded: Recorded,
 ) {
     let (now, format) = (draft.now, draft.state.format);
-    if let Some(team) = draft.state.team_channels.get(&user.0)
+    if let Some(team) = draft.state.team_channels.get(&user.object_id())
         && let Some(health) = changed(&team.health, outcome, recorded, now)
     {
         return draft.emit(Fact::ObjectSaved(TeamChannel { health, ..(**team).clone() }.stored()));

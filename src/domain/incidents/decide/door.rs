@@ -90,7 +90,7 @@ fn fallback_user(draft: &Draft) -> Option<UserId> {
 }
 
 fn open_incident(draft: &mut Draft, service: &Service, details: &Arc<str>, fallback: Option<UserId>) {
-    let key = DedupKey(POISON_KEY.into());
+    let key = DedupKey::new(POISON_KEY);
     if draft.state.open_keys.contains_key(&(service.id, key.clone())) {
         return;
     }

@@ -85,7 +85,7 @@ impl Draft {
     }
 
     pub(super) fn next_incident_number(&self) -> IncidentNumber {
-        IncidentNumber(self.state.incidents_total + 1)
+        IncidentNumber::new(self.state.incidents_total + 1)
     }
 
     /// Ids for the next configuration objects, in order. Emit the facts that create them before the next call.
@@ -96,7 +96,7 @@ impl Draft {
 
     pub(super) fn next_page_id(&self) -> PageId {
         let epoch = self.state.account.as_ref().map_or(0, |account| account.epoch);
-        PageId { epoch, n: self.state.pages_total + 1 }
+        PageId::new(epoch, self.state.pages_total + 1)
     }
 
     /// Pages the incident's assignees at the end of the batch. `Purpose::Triggered` wins over later purposes, since it

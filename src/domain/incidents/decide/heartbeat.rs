@@ -101,7 +101,7 @@ fn process_missing(draft: &mut Draft, id: HeartbeatId) {
 
 /// Incident key of a heartbeat, so that at most one incident is open.
 pub(super) fn incident_key(id: HeartbeatId) -> DedupKey {
-    DedupKey(format!("pd/heartbeat/{id}").into())
+    DedupKey::new(format!("pd/heartbeat/{id}"))
 }
 
 fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details: Arc<str>) {
@@ -117,7 +117,7 @@ fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details:
         fields.set("summary", &title);
         fields.set("source", &heartbeat.name);
         fields.set("service", &service.name);
-        fields.set("dedup_key", &key.0);
+        fields.set("dedup_key", key.as_str());
         fields
     };
     let hold = hold::hold_for_new(&draft.state, &service, PagingDecision::Page, at, at, fields);

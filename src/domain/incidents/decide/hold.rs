@@ -57,7 +57,7 @@ pub(super) fn maintenance_hold(
         // A condition that cannot be evaluated covers nothing: in doubt, page.
         condition.holds(fields).unwrap_or(false)
     };
-    let open = state.window_ends.range((now, crate::id::MaintenanceWindowId(FIRST))..);
+    let open = state.window_ends.range((now, crate::id::MaintenanceWindowId::from(FIRST))..);
     let mut windows: Vec<_> = open.filter_map(|(_, id)| state.windows.get(id)).collect();
     windows.retain(|window| window.is_running(now) && window.covers(service.id));
     let window = windows.into_iter().rev().find(|window| covers(window))?;
@@ -159,7 +159,7 @@ fn alert_fields(incident: &Incident, alert: Option<&Alert>, service: &Service) -
     fields.set("service", &service.name);
     match alert {
         Some(alert) => {
-            fields.set("dedup_key", &alert.dedup_key.0);
+            fields.set("dedup_key", alert.dedup_key.as_str());
             fields.amend(alert.amended.as_deref());
         }
         None => fields.set("summary", &incident.title),

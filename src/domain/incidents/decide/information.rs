@@ -92,7 +92,7 @@ fn tell_users(draft: &mut Draft, old: &Incident, new: &Incident) {
 
 /// Whom the notify stage means by this id; `None`: they were deleted.
 pub(super) fn audience(state: &State, id: UserId) -> Option<Audience> {
-    match state.team_channels.get(&id.0) {
+    match state.team_channels.get(&id.object_id()) {
         Some(team) => Some(Audience::TeamChannel { id: team.id, name: team.name.clone() }),
         None => state.users.contains_key(&id).then_some(Audience::User(id)),
     }

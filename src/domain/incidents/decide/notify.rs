@@ -14,7 +14,7 @@ use crate::user::Channel;
 pub(super) fn decide(draft: &mut Draft, fact: &notify::Fact) {
     match fact {
         notify::Fact::NotificationEnded { user, channel: Channel::Subscription, outcome, .. } => {
-            publish::record_outcome(draft, user.0, outcome);
+            publish::record_outcome(draft, user.object_id(), outcome);
         }
         notify::Fact::NotificationEnded {
             number,

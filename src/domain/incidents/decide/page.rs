@@ -119,12 +119,12 @@ pub(super) fn tell_user(
 /// For the notify stage, a team channel is a user with one contact method; both have its id.
 pub(super) fn tell_team(draft: &mut Draft, to: &TeamChannel, about: Option<&Incident>, purpose: Purpose) {
     let contact = PageContact {
-        id: ContactMethodId(to.id),
+        id: ContactMethodId::from(to.id),
         channel: to.channel,
         address: to.endpoint.address.clone(),
         secret: None,
     };
-    tell(draft, UserId(to.id), vec![contact], about, purpose);
+    tell(draft, UserId::from(to.id), vec![contact], about, purpose);
 }
 
 fn tell(
@@ -140,7 +140,7 @@ fn tell(
     let paged = UserPaged {
         page: draft.next_page_id(),
         number: about.map(|incident| incident.number).unwrap_or_default(),
-        service: about.map_or(ServiceId(user.0), |incident| incident.service),
+        service: about.map_or(ServiceId::from(user.object_id()), |incident| incident.service),
         user,
         urgency: about.map_or(Urgency::High, |incident| incident.urgency),
         purpose,

@@ -39,7 +39,7 @@ fn find_reopenable(
     dedup_key: &DedupKey,
 ) -> Option<(IncidentNumber, u32)> {
     let within = service.reopen_within?;
-    let key = |number| (integration, dedup_key.clone(), IncidentNumber(number));
+    let key = |number| (integration, dedup_key.clone(), IncidentNumber::new(number));
     let mut known = draft.state.closed_alerts.range(key(0)..=key(u64::MAX));
     let number = known.next_back()?.2;
     let incident = draft.incident(number)?;

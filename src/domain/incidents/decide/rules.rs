@@ -91,7 +91,7 @@ impl RulesResult {
 
 fn event_fields(service: &Service, integration: IntegrationId, event: &Event) -> Fields {
     let mut fields = Fields::of_body(&event.body.0);
-    fields.set("dedup_key", &event.dedup_key.0);
+    fields.set("dedup_key", event.dedup_key.as_str());
     fields.set("service", &service.name);
     if let Some(integration) = service.integration(integration) {
         fields.set("integration", &integration.name);
@@ -340,7 +340,7 @@ fn truncated(field: Field, text: &Arc<str>) -> Arc<str> {
 fn set_field(judged: &mut RulesResult, field: Field, text: Arc<str>) {
     let amended = &mut judged.amended;
     match field {
-        Field::DedupKey => judged.dedup_key = DedupKey(text),
+        Field::DedupKey => judged.dedup_key = DedupKey::new(text),
         Field::Summary => amended.summary = Some(text),
         Field::Source => amended.source = Some(text),
         Field::Component => amended.component = Some(text),

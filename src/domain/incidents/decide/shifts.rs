@@ -75,7 +75,7 @@ fn save(draft: &mut Draft, schedule: ScheduleId, watch: ShiftWatch) {
 /// The schedules whose handoffs, or who is told of them, may have changed. Ids of other objects may be among them.
 fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
     let mut found: BTreeSet<ObjectId> = BTreeSet::new();
-    let of_user = |user: ObjectId| new.schedules.referrers(user).map(|schedule| schedule.id.0);
+    let of_user = |user: ObjectId| new.schedules.referrers(user).map(|schedule| schedule.id.object_id());
     let references = |kind, id| {
         [old, new].into_iter().filter_map(move |state| state.object(kind, id)).flat_map(|it| it.references())
     };
@@ -85,7 +85,7 @@ fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
             Kind::User => {
                 // A user also changes with the outcomes of messages.
                 let [before, after] =
-                    [old, new].map(|it| Some(&it.users.get(&UserId(id))?.notification_rules));
+                    [old, new].map(|it| Some(&it.users.get(&UserId::from(id))?.notification_rules));
                 found.extend(of_user(id).filter(|_| before != after));
             }
             Kind::Calendar => found.extend(references(kind, id).flat_map(of_user)),
@@ -103,7 +103,7 @@ fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
             | Kind::Priority => {}
         }
     }
-    found.into_iter().map(ScheduleId).collect()
+    found.into_iter().map(ScheduleId::from).collect()
 }
 
 fn interests(state: &State, schedule: &Schedule) -> Interests {
@@ -115,9 +115,9 @@ fn interests(state: &State, schedule: &Schedule) -> Interests {
     if policies().next().is_none() {
         return all;
     }
-    let owned = policies().map(|policy| policy.id.0).chain([schedule.id.0]);
+    let owned = policies().map(|policy| policy.id.object_id()).chain([schedule.id.object_id()]);
     let test = owned.flat_map(|id| state.teams.referrers(id)).filter_map(|team| team.test_before_shift).max();
-    for user in schedule.references().into_iter().filter_map(|id| state.users.get(&UserId(id))) {
+    for user in schedule.references().into_iter().filter_map(|id| state.users.get(&UserId::from(id))) {
         let mut add = |kind, advance, method| {
             all.entry(Interest { user: user.id, kind, advance }).or_default().push(method);
         };

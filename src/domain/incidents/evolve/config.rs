@@ -34,9 +34,9 @@ pub(super) fn upsert<T: Clone, I: PartialEq>(parts: &mut Vec<T>, part: &T, id: i
 pub(super) fn remove_from_teams(state: &mut State, deleted: ObjectId) {
     for id in state.teams.referrers(deleted).map(|team| team.id).collect::<Vec<_>>() {
         state.teams.change(&id, |team| {
-            team.members.retain(|member| member.user.0 != deleted);
-            team.policies.retain(|known| known.0 != deleted);
-            team.schedules.retain(|known| known.0 != deleted);
+            team.members.retain(|member| member.user.object_id() != deleted);
+            team.policies.retain(|known| known.object_id() != deleted);
+            team.schedules.retain(|known| known.object_id() != deleted);
         });
     }
 }
@@ -106,7 +106,7 @@ pub(super) fn remove_policy(state: &mut State, id: PolicyId) {
     for rule in state.policies.remove(&id).iter().flat_map(|policy| &policy.rules) {
         state.round_robin.remove(&rule.id);
     }
-    remove_from_teams(state, id.0);
+    remove_from_teams(state, id.object_id());
 }
 
 /// Layers have ids, too: new ones count as created objects.

@@ -84,7 +84,7 @@ fn of_incident(state: &State, incident: &Incident, action: EventAction, at: Time
     // Opened by a user or a heartbeat; a merge may have given it alerts since.
     let by_request = |it: &LogEntry| it.what == LogEntryKind::Triggered { alert: None };
     if incident.alerts.is_empty() || incident.timeline.first().is_some_and(by_request) {
-        let dedup_key = DedupKey(format!("pd/incident/{}", incident.number).into());
+        let dedup_key = DedupKey::new(format!("pd/incident/{}", incident.number));
         let excerpt = EventExcerpt {
             summary: incident.title.clone(),
             source: "pd".into(),

@@ -19,7 +19,7 @@ use crate::incidents::state::State;
 use crate::responder::{Reply, Responder};
 
 pub(super) fn open(state: &mut State, opened: &IncidentOpened) {
-    state.incidents_total = state.incidents_total.max(opened.number.0);
+    state.incidents_total = state.incidents_total.max(opened.number.get());
     let mut incident = Incident::new(opened);
     let (agent, alert) = match &opened.cause {
         Cause::Event { integration, .. } => (Agent::Integration(*integration), Some(0)),
@@ -182,7 +182,7 @@ pub(super) fn assign_by_hand(incident: &mut Incident, by: Agent, users: &[UserId
 }
 
 pub(super) fn record_page(state: &mut State, paged: &UserPaged) {
-    state.pages_total = state.pages_total.max(paged.page.n);
+    state.pages_total = state.pages_total.max(paged.page.n());
     change(state, paged.number, paged.at, |incident| {
         if !paged.purpose.escalates() {
             return;

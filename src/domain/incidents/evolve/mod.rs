@@ -83,7 +83,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::UserDeleted { id } => {
             state.users.remove(&id);
             state.last_actions.remove(&id);
-            config::remove_from_teams(state, id.0);
+            config::remove_from_teams(state, id.object_id());
         }
         Fact::ContactMethodSet { user, ref method } => {
             let set = |user: &mut User| upsert(&mut user.contact_methods, &**method, |it| it.id);
@@ -139,7 +139,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::ScheduleCreated(ref new) | Fact::ScheduleUpdated(ref new) => config::set_schedule(state, new),
         Fact::ScheduleDeleted { id } => {
             state.schedules.remove(&id);
-            config::remove_from_teams(state, id.0);
+            config::remove_from_teams(state, id.object_id());
         }
         Fact::OverrideSet { schedule, ref entry } => {
             let set = |schedule: &mut Schedule| upsert(&mut schedule.overrides, entry, |it| it.id);
@@ -343,7 +343,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::UserPaged(ref paged) => incident::record_page(state, paged),
         Fact::EventsPublished { ref to, ref events, first, at: _ } => {
             let messages = (to.len() * events.len()) as u64;
-            state.pages_total = state.pages_total.max((first.n + messages).saturating_sub(1));
+            state.pages_total = state.pages_total.max((first.n() + messages).saturating_sub(1));
         }
         Fact::PagesRecalled { number, reason: _, at } => {
             change(state, number, at, |incident| incident.escalation.pages.clear());

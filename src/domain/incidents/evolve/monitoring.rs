@@ -57,7 +57,7 @@ pub(super) fn remove_window(state: &mut State, id: MaintenanceWindowId) {
 }
 
 fn expire_windows(state: &mut State, at: Timestamp) {
-    let past = state.window_ends.range(..(at, MaintenanceWindowId(ObjectId::FIRST)));
+    let past = state.window_ends.range(..(at, MaintenanceWindowId::from(ObjectId::FIRST)));
     let past = past.filter(|end| !state.window_timers.contains(*end));
     let mut past: Vec<_> = past.map(|(_, id)| *id).collect();
     past.truncate(past.len().saturating_sub(PAST_WINDOWS_KEPT));

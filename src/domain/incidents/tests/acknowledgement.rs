@@ -61,10 +61,10 @@ fn several_are_snoozed_all_or_none() {
          3m: #1 acknowledged, #1 snoozed until 63m",
     );
     let (mut world, _) = run("0m trigger a + trigger b; 1m resolve b");
-    let incidents = vec![IncidentNumber(1), IncidentNumber(2)];
+    let incidents = vec![IncidentNumber::new(1), IncidentNumber::new(2)];
     let ask = Operation::Snooze { incidents, duration: Duration::from_secs(60), if_open: true };
     assert_eq!(world.submit(Some("ann"), ask), CommandResult::Done(CommandOutput::Changed));
-    assert!(world.state.incidents[&IncidentNumber(1)].snoozed);
+    assert!(world.state.incidents[&IncidentNumber::new(1)].snoozed);
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn at_the_end_of_a_shift(story: &str, by: &str, then: &str) -> (String, World) {
     let rules = vec![level(30, &[world.user(then)]), level(30, &[world.user("eve")])];
     let change = PolicyChange { rules: Some(rules), ..PolicyChange::default() };
     world.submit(None, Operation::UpdatePolicy { id: world.policy, change: Box::new(change) });
-    let (number, by) = (IncidentNumber(1), Agent::User(world.user(by)));
+    let (number, by) = (IncidentNumber::new(1), Agent::User(world.user(by)));
     let end = START.plus(Duration::from_secs(1200));
     let acknowledged = Fact::IncidentAcknowledged {
         number,
@@ -136,7 +136,7 @@ fn acknowledged_work_is_handed_over_at_the_end_of_the_shift() {
     assert_eq!(handed_over("0m trigger db; 5m", "ann", "bob"), "");
     assert_eq!(handed_over("hand-over; 0m trigger db; 4m ann assign 1 cid; 5m", "cid", "bob"), "");
     let (_, world) = at_the_end_of_a_shift("hand-over; 0m trigger db; 5m", "ann", "bob");
-    let incident = &world.state.incidents[&IncidentNumber(1)];
+    let incident = &world.state.incidents[&IncidentNumber::new(1)];
     assert_eq!(incident.assignments[0].user, world.user("bob"));
     assert_eq!(incident.status.as_str(), "triggered");
 }

@@ -23,7 +23,7 @@ fn token(world: &mut World, user: Option<UserId>, days: Option<u32>, of: Option<
     let expires_at = days.map(|days| world.now.plus(DAY * days));
     let (label, scope) = ("more".into(), Scope::Full);
     let new = NewToken { sha256: sha256.into(), user, scope, role: of, label, expires_at };
-    TokenId(world.create(Operation::IssueToken(Box::new(new))))
+    TokenId::from(world.create(Operation::IssueToken(Box::new(new))))
 }
 
 /// An installation whose owner has the first token.

@@ -24,12 +24,12 @@ fn acknowledge(numbers: &[u64]) -> Operation {
 }
 
 fn answer(world: &World, name: &str, incidents: &[u64], operation: Operation) -> Operation {
-    let incidents = incidents.iter().copied().map(IncidentNumber).collect();
+    let incidents = incidents.iter().copied().map(IncidentNumber::new).collect();
     Operation::Answer { contact_method: method_of(world, name), incidents, operations: vec![operation] }
 }
 
 fn incident(world: &World, number: u64) -> &Incident {
-    &world.state.incidents[&IncidentNumber(number)]
+    &world.state.incidents[&IncidentNumber::new(number)]
 }
 
 #[test]
@@ -61,11 +61,11 @@ fn an_answer_proves_only_its_own_contact_method_and_incidents() {
     for operation in [
         acknowledge(&[2]),
         Operation::Snooze {
-            incidents: vec![IncidentNumber(2)],
+            incidents: vec![IncidentNumber::new(2)],
             duration: Duration::from_secs(60),
             if_open: true,
         },
-        Operation::AddNote { incident: IncidentNumber(2), content: "x".into() },
+        Operation::AddNote { incident: IncidentNumber::new(2), content: "x".into() },
         Operation::DeleteService { id: world.service },
         answer(&world, "ann", &[1], acknowledge(&[1])),
     ] {

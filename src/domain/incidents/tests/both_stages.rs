@@ -42,7 +42,7 @@ impl Installation {
                 secret: None,
             };
             let id = world.create(Operation::CreateContactMethod { user: ann, method: Box::new(method) });
-            let contact_method = ContactMethodId(id);
+            let contact_method = ContactMethodId::from(id);
             for urgency in [Urgency::High, Urgency::Low] {
                 let delay = Duration::from_secs(delay);
                 let rule = NotificationRuleFields { urgency, delay, contact_method, on: Occasion::Page };
@@ -86,7 +86,7 @@ impl Installation {
     }
 
     fn accept(&mut self, id: NotificationId) -> String {
-        let user = self.world.name(self.notify.pages[&id.page].user).to_owned();
+        let user = self.world.name(self.notify.pages[&id.page()].user).to_owned();
         self.sent.push((user, self.notify.notifications[&id].contact.channel));
         format!("message {}", self.sent.len() - 1)
     }

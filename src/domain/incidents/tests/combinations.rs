@@ -157,7 +157,8 @@ fn a_merge_takes_the_group_with_it_and_an_undo_brings_it_back() {
         ),
     );
     let (world, _) = run(&format!("{start} 3m ann merge 1 2; 4m ann undo"));
-    let group = |number| world.state.incidents[&IncidentNumber(number)].group.as_ref().unwrap().keys.len();
+    let group =
+        |number| world.state.incidents[&IncidentNumber::new(number)].group.as_ref().unwrap().keys.len();
     assert_eq!((group(1), group(2), world.state.groups.len()), (1, 1, 2));
     // Each service has its own groups.
     check(

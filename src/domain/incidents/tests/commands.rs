@@ -53,7 +53,7 @@ pub(super) fn new_incident(world: &World) -> NewIncident {
         urgency: None,
         priority: None,
         details: None,
-        incident_key: Some(DedupKey("lights".into())),
+        incident_key: Some(DedupKey::new("lights")),
         assignees: vec![],
         policy: None,
     }
@@ -107,7 +107,7 @@ fn a_command_is_judged_once() {
     world.decide(&inputs);
     assert_eq!(world.state.incidents_total, 2);
     let verdict = |id: u128| world.state.command_results[&Uuid::from_u128(id)].clone();
-    assert_eq!(verdict(1002), CommandResult::Done(CommandOutput::Incident(IncidentNumber(2))));
+    assert_eq!(verdict(1002), CommandResult::Done(CommandOutput::Incident(IncidentNumber::new(2))));
     assert_eq!(verdict(1003), verdict(1002));
     assert!(world.decide(&[inputs[0].clone(), inputs[2].clone()]).is_empty());
     // A day later it is dropped as soon as another command is executed.
@@ -124,13 +124,13 @@ fn incidents_by_hand() {
         let new = NewIncident { title: title.into(), ..new.clone() };
         assert_rejected(&mut world, Operation::CreateIncident(Box::new(new)), says);
     }
-    let stranger = UserId("PZZZZZZ".parse().unwrap());
+    let stranger = UserId::from("PZZZZZZ".parse().unwrap());
     let assigned = NewIncident { assignees: vec![stranger], ..new.clone() };
     assert_rejected(&mut world, Operation::CreateIncident(Box::new(assigned)), "no user with the id PZZZZZZ");
     let both = NewIncident { assignees: vec![world.user("bob")], policy: Some(world.policy), ..new.clone() };
     assert_rejected(&mut world, Operation::CreateIncident(Box::new(both)), "exclude each other");
     let first = world.submit(None, Operation::CreateIncident(Box::new(new.clone())));
-    assert_eq!(first, CommandResult::Done(CommandOutput::Incident(IncidentNumber(1))));
+    assert_eq!(first, CommandResult::Done(CommandOutput::Incident(IncidentNumber::new(1))));
     assert_rejected(
         &mut world,
         Operation::CreateIncident(Box::new(new.clone())),
@@ -140,7 +140,7 @@ fn incidents_by_hand() {
     resolve.status = Some(StatusChange::Resolved);
     resolve.resolution = Some("a fuse".into());
     assert_done(&mut world, Operation::UpdateIncidents(vec![resolve.clone()]));
-    let timeline = &world.state.incidents[&IncidentNumber(1)].timeline;
+    let timeline = &world.state.incidents[&IncidentNumber::new(1)].timeline;
     assert!(
         timeline
             .iter()
@@ -153,7 +153,7 @@ fn incidents_by_hand() {
     title.title = Some("too late".into());
     assert_rejected(&mut world, Operation::UpdateIncidents(vec![title]), "incident #1 is resolved already");
     let second = world.submit(None, Operation::CreateIncident(Box::new(new)));
-    assert_eq!(second, CommandResult::Done(CommandOutput::Incident(IncidentNumber(2))));
+    assert_eq!(second, CommandResult::Done(CommandOutput::Incident(IncidentNumber::new(2))));
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn all_incidents_are_changed_or_none() {
     second.urgency = Some(Urgency::Low);
     second.title = Some("dim\nlights".into());
     assert_done(&mut world, Operation::UpdateIncidents(vec![first, second.clone()]));
-    let incident = &world.state.incidents[&IncidentNumber(2)];
+    let incident = &world.state.incidents[&IncidentNumber::new(2)];
     assert_eq!((&*incident.title, incident.urgency), ("dim lights", Urgency::Low));
     let again = world.submit(None, Operation::UpdateIncidents(vec![second]));
     assert_eq!(again, CommandResult::Done(CommandOutput::Unchanged));
@@ -204,7 +204,7 @@ fn another_policy_begins_at_its_first_level() {
         rules: Some(vec![level(5, &[world.user("cid")])]),
         ..PolicyChange::default()
     };
-    let policy = PolicyId(world.create(Operation::CreatePolicy(Box::new(other))));
+    let policy = PolicyId::from(world.create(Operation::CreatePolicy(Box::new(other))));
     let trigger = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[trigger]);
     let mut to = change(1);
@@ -216,7 +216,7 @@ fn another_policy_begins_at_its_first_level() {
         facts.iter().any(|fact| matches!(fact, Fact::UserPaged(paged) if paged.user == cid)),
         "{facts:?}"
     );
-    assert_eq!(world.state.incidents[&IncidentNumber(1)].policy, policy);
+    assert_eq!(world.state.incidents[&IncidentNumber::new(1)].policy, policy);
     assert_rejected(
         &mut world,
         Operation::DeletePolicy { id: policy },
@@ -229,7 +229,7 @@ fn notes_and_alerts() {
     let mut world = World::new();
     let trigger = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[trigger]);
-    let number = IncidentNumber(1);
+    let number = IncidentNumber::new(1);
     let note = |content: &str| Operation::AddNote { incident: number, content: content.into() };
     assert_rejected(&mut world, note(""), "content cannot be empty");
     // Entries 0 and 1 are the opening and the first level.
@@ -296,7 +296,7 @@ fn a_restore_starts_an_epoch_and_page_ids_anew() {
         let trigger = world.event(EventAction::Trigger, dedup_key, 1, Duration::ZERO);
         let facts = world.decide(&[trigger]);
         let id = facts.iter().find_map(|fact| match fact {
-            Fact::UserPaged(paged) => Some((paged.page.epoch, paged.page.n)),
+            Fact::UserPaged(paged) => Some((paged.page.epoch(), paged.page.n())),
             _ => None,
         });
         assert_eq!(id, Some(page));
@@ -334,7 +334,7 @@ fn only_the_present_revision_is_archived() {
     let batch = [EventAction::Trigger, EventAction::Resolve]
         .map(|action| world.event(action, "db", 1, Duration::ZERO));
     world.decide(&batch);
-    let number = IncidentNumber(1);
+    let number = IncidentNumber::new(1);
     let revision = world.state.incidents[&number].revision;
     assert!(world.decide(&[Input::Archived { number, revision: revision - 1 }]).is_empty());
     world.submit(None, Operation::AddNote { incident: number, content: "late".into() });

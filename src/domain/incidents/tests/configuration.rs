@@ -58,7 +58,7 @@ fn users_and_contact_methods() {
     assert_eq!(world.state.users[&ann].contact_methods.len(), 1, "an update keeps the contact methods");
 
     let method = |url: &str| Operation::CreateContactMethod { user: ann, method: Box::new(hook(url)) };
-    let id = ContactMethodId(world.create(method("https://a.example")));
+    let id = ContactMethodId::from(world.create(method("https://a.example")));
     assert_rejected(&mut world, method("https://A.example"), "User Contact method must be unique");
     let made = world.state.users[&ann].contact_method(id).unwrap().clone();
     assert_eq!((made.country_code, made.send_short_email), (None, false));
@@ -68,7 +68,7 @@ fn users_and_contact_methods() {
         contact_method: id,
         on: Occasion::Page,
     };
-    let rule = NotificationRuleId(
+    let rule = NotificationRuleId::from(
         world.create(Operation::CreateNotificationRule { user: ann, rule: fields.clone() }),
     );
     assert_rejected(
@@ -114,7 +114,7 @@ fn what_is_in_use_is_not_removed() {
     assert_rejected(&mut world, Operation::IssueToken(Box::new(token)), "this token exists already");
     let service = world.service;
     assert_done(&mut world, Operation::DeleteService { id: service });
-    assert!(matches!(world.state.incidents[&IncidentNumber(1)].status, Status::Resolved { .. }));
+    assert!(matches!(world.state.incidents[&IncidentNumber::new(1)].status, Status::Resolved { .. }));
     assert!(!world.state.routing_keys.contains_key(&key()));
     assert_done(&mut world, Operation::DeletePolicy { id: policy });
     assert_done(&mut world, Operation::DeleteUser { id: cid });
@@ -168,7 +168,7 @@ fn services_and_integrations() {
     let twin = Operation::CreateIntegration { service, integration: Box::new(new(key())) };
     assert_rejected(&mut world, twin, "integration_key is in use already");
     let other = RoutingKey::from_random([9; 16]);
-    let id = IntegrationId(
+    let id = IntegrationId::from(
         world.create(Operation::CreateIntegration { service, integration: Box::new(new(other)) }),
     );
     assert_done(
@@ -204,7 +204,10 @@ fn policies_keep_the_ids_of_their_levels() {
     let ids: Vec<_> = world.state.policies[&policy].rules.iter().map(|rule| rule.id).collect();
     assert_eq!(ids[0], second);
     assert!(ids[1] != second && ids[2] != ids[1] && ids[2] != second);
-    assert!(world.create(Operation::CreateUser(Box::new(new_user("new")))) != ids[2].0, "ids are used once");
+    assert!(
+        world.create(Operation::CreateUser(Box::new(new_user("new")))) != ids[2].object_id(),
+        "ids are used once"
+    );
 }
 
 proptest! {
@@ -220,7 +223,7 @@ proptest! {
         let mut expected = Vec::new();
         for (n, seconds) in delays.iter().enumerate() {
             let method = Box::new(hook(&format!("https://{n}.example")));
-            let id = ContactMethodId(world.create(Operation::CreateContactMethod { user: ann, method }));
+            let id = ContactMethodId::from(world.create(Operation::CreateContactMethod { user: ann, method }));
             let delay = Duration::from_secs(*seconds);
             let rule = NotificationRuleFields { urgency: Urgency::High, delay, contact_method: id, on: Occasion::Page, };
             world.create(Operation::CreateNotificationRule { user: ann, rule });

@@ -58,8 +58,8 @@ fn end(world: &mut World, id: ContactMethodId, number: u64, outcome: NotifyOutco
     let user = world.user("ann");
     let channel = world.state.users[&user].contact_method(id).unwrap().channel;
     let input = Input::Notify(notify::Fact::NotificationEnded {
-        id: NotificationId { page: PageId { epoch: 0, n: 1 }, n: 0 },
-        number: IncidentNumber(number),
+        id: NotificationId::new(PageId::new(0, 1), 0),
+        number: IncidentNumber::new(number),
         user,
         channel,
         contact_method: id,
@@ -77,7 +77,7 @@ fn each_result_of_a_test_is_recorded() {
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     assert_done(&mut world, Operation::TestContactMethods { user: ann });
     let test = last_test(&world);
-    assert_eq!((test.number, test.user), (IncidentNumber(0), ann));
+    assert_eq!((test.number, test.user), (IncidentNumber::new(0), ann));
     assert_eq!(test.steps.iter().map(|step| step.contact.id).collect::<Vec<_>>(), [mail, sms]);
     assert!(test.steps.iter().all(|step| step.due == world.now));
 
@@ -136,7 +136,7 @@ fn a_new_number_is_unverified_until_its_code_or_an_answer_comes_back() {
 
     let event = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[event]);
-    let number = IncidentNumber(1);
+    let number = IncidentNumber::new(1);
     let change = IncidentChange { status: Some(StatusChange::Acknowledged), ..IncidentChange::of(number) };
     let operations = vec![Operation::UpdateIncidents(vec![change])];
     let answer = Operation::Answer { contact_method: sms, incidents: vec![number], operations };

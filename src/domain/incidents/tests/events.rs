@@ -99,7 +99,7 @@ fn subscription(scope: Scope, events: &[&str]) -> WebhookSubscription {
         events: events.iter().map(|event| format!("incident.{event}").into()).collect(),
         scope,
         endpoint: Endpoint {
-            key: SealedKey("key".into()),
+            key: SealedKey::new("key"),
             address: sealed("url"),
             headers: Vec::new(),
             secret: None,
@@ -131,11 +131,11 @@ fn published(facts: &[Fact]) -> Vec<(Vec<ObjectId>, Vec<Purpose>)> {
 fn a_subscription_gets_the_events_that_it_chose_of_its_service_or_team() {
     let mut world = World::new();
     world.state.format = format::NEWEST;
-    let team = TeamId(world.create(Operation::CreateTeam(Box::new(TeamChange {
+    let team = TeamId::from(world.create(Operation::CreateTeam(Box::new(TeamChange {
         name: Some("web".into()),
         ..TeamChange::default()
     }))));
-    let other = TeamId(world.create(Operation::CreateTeam(Box::new(TeamChange {
+    let other = TeamId::from(world.create(Operation::CreateTeam(Box::new(TeamChange {
         name: Some("other".into()),
         ..TeamChange::default()
     }))));
@@ -178,7 +178,7 @@ fn invalid_subscriptions_are_refused() {
         (account(&[]), "events cannot be empty"),
         (account(&["exploded"]), "`incident.exploded` is not one of incident.triggered"),
         (
-            subscription(Scope::Service(ServiceId(ObjectId::FIRST)), &["triggered"]),
+            subscription(Scope::Service(ServiceId::from(ObjectId::FIRST)), &["triggered"]),
             "no service with the id P000000",
         ),
         (with_header("X-Webhook-Id"), "pd sets `X-Webhook-Id` itself"),

@@ -25,7 +25,7 @@ use crate::schedule::{Schedule, Span};
 use crate::team::{Member, Team, TeamRole};
 
 fn object(n: u64) -> ObjectId {
-    IdKey([7, 8]).object_id(n)
+    IdKey::new([7, 8]).object_id(n)
 }
 
 const NAMES: [&str; 5] = ["web", " Web", "db", "DB ", "ops"];
@@ -47,9 +47,9 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 fn team(id: u64, name: usize, members: &[u64]) -> Team {
-    let member = |n: &u64| Member { user: UserId(object(100 + n)), role: TeamRole::default() };
+    let member = |n: &u64| Member { user: UserId::from(object(100 + n)), role: TeamRole::default() };
     Team {
-        id: TeamId(object(id)),
+        id: TeamId::from(object(id)),
         name: NAMES[name].into(),
         description: None,
         members: members.iter().map(member).collect(),
@@ -70,9 +70,9 @@ proptest! {
                     table.insert(Arc::new(team(id, name, &members)));
                 }
                 Step::Change(id, name, members) => {
-                    table.change(&TeamId(object(id)), |it| *it = team(id, name, &members));
+                    table.change(&TeamId::from(object(id)), |it| *it = team(id, name, &members));
                 }
-                Step::Remove(id) => drop(table.remove(&TeamId(object(id)))),
+                Step::Remove(id) => drop(table.remove(&TeamId::from(object(id)))),
             }
         }
         let all: Vec<&Arc<Team>> = table.values().collect();
@@ -80,7 +80,7 @@ proptest! {
             let plain: Vec<_> = all.iter().filter(|it| fold_name(&it.name) == fold_name(name)).copied().collect();
             prop_assert_eq!(table.with_name(name).collect::<Vec<_>>(), plain);
         }
-        for user in (100..104).map(|n| UserId(object(n))) {
+        for user in (100..104).map(|n| UserId::from(object(n))) {
             let has = |it: &&&Arc<Team>| it.members.iter().any(|member| member.user == user);
             prop_assert_eq!(table.referrers(user).collect::<Vec<_>>(), all.iter().filter(has).copied().collect::<Vec<_>>());
         }
@@ -127,18 +127,18 @@ fn everything(range: Span) -> OnCallQuery {
 fn on_call(all: Vec<(Schedule, Absences)>) -> State {
     let mut state = State::default();
     for (n, (schedule, absences)) in (0..).zip(all) {
-        let id = ScheduleId(object(n));
+        let id = ScheduleId::from(object(n));
         state.schedules.insert(Arc::new(Schedule { id, ..schedule }));
         state.absences = absences;
         let rule = EscalationRule {
-            id: EscalationRuleId(object(200 + n)),
+            id: EscalationRuleId::from(object(200 + n)),
             delay: Duration::from_secs(300),
-            targets: vec![Target::Schedule(id), Target::Schedule(ScheduleId(object(0)))],
+            targets: vec![Target::Schedule(id), Target::Schedule(ScheduleId::from(object(0)))],
             strategy: Pages::AssignToEveryone,
             channels: Vec::new(),
         };
         let policy = EscalationPolicy {
-            id: PolicyId(object(100 + n)),
+            id: PolicyId::from(object(100 + n)),
             name: format!("policy {n}").into(),
             description: None,
             num_loops: 0,
@@ -154,7 +154,7 @@ fn on_call(all: Vec<(Schedule, Absences)>) -> State {
 #[test]
 fn all_pages_together_render_every_schedule_once() {
     let schedule = Schedule {
-        id: ScheduleId(object(0)),
+        id: ScheduleId::from(object(0)),
         name: "primary".into(),
         description: None,
         time_zone: "Europe/Berlin".into(),
@@ -212,7 +212,7 @@ fn to_find_one_takes_no_longer_among_many() {
     let looks = Arc::new(AtomicUsize::new(0));
     let mut table: Table<Counted> = Table::default();
     for n in 0..1_000 {
-        table.insert(Arc::new(Counted(TeamId(object(n)), format!("name {n}"), looks.clone())));
+        table.insert(Arc::new(Counted(TeamId::from(object(n)), format!("name {n}"), looks.clone())));
     }
     assert_eq!(looks.swap(0, Ordering::Relaxed), 1_000, "one for each that came");
     assert_eq!(table.with_name(" NAME 77").count(), 1);

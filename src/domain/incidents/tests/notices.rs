@@ -61,7 +61,7 @@ fn rule(world: &World, name: &str, on: Occasion, hours: u32) -> Operation {
 
 fn team_channel(world: &mut World, name: &str, channel: Channel) -> ObjectId {
     let endpoint = Endpoint {
-        key: SealedKey("key".into()),
+        key: SealedKey::new("key"),
         address: sealed(name),
         headers: Vec::new(),
         secret: None,
@@ -79,8 +79,10 @@ fn send(world: &mut World, action: EventAction) {
 }
 
 fn acknowledge(world: &mut World, by: &str) {
-    let change =
-        IncidentChange { status: Some(StatusChange::Acknowledged), ..IncidentChange::of(IncidentNumber(1)) };
+    let change = IncidentChange {
+        status: Some(StatusChange::Acknowledged),
+        ..IncidentChange::of(IncidentNumber::new(1))
+    };
     world.submit(Some(by), Operation::UpdateIncidents(vec![change]));
 }
 
@@ -94,7 +96,7 @@ fn told(world: &mut World) -> String {
             Purpose::Shift(it) => {
                 format!("{}h {} {:?} {}h", hours(at), world.name(page.user), it.kind, hours(it.at))
             }
-            Purpose::Post => format!("post {}", world.state.team_channels[&page.user.0].name),
+            Purpose::Post => format!("post {}", world.state.team_channels[&page.user.object_id()].name),
             Purpose::StatusChange => format!("tell {}", world.name(page.user)),
             _ => format!("page {}", world.name(page.user)),
         })

@@ -31,7 +31,7 @@ pub(super) fn about_message(
             reason: "gone".into(),
         },
         1 => {
-            let mut change = change(number.0);
+            let mut change = change(number.get());
             change.status = Some(StatusChange::Acknowledged);
             let operations = vec![Operation::UpdateIncidents(vec![change])];
             Operation::Answer { contact_method, incidents, operations }
@@ -56,7 +56,7 @@ pub(super) fn settle(
             (false, false) => NotifyOutcome::Failed { reason: "f".into() },
         };
         inputs.push(Input::Notify(notify::Fact::NotificationEnded {
-            id: NotificationId { page: page.id, n: 0 },
+            id: NotificationId::new(page.id, 0),
             number,
             user: page.user,
             channel: method.channel,

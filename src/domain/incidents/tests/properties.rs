@@ -166,12 +166,12 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
             vec![world.command(None, Operation::CreateIncident(Box::new(new)))]
         }
         Step::Note(number) => {
-            let ask = Operation::AddNote { incident: IncidentNumber(number), content: "looking".into() };
+            let ask = Operation::AddNote { incident: IncidentNumber::new(number), content: "looking".into() };
             vec![world.command(Some("bob"), ask)]
         }
         Step::Undo(user) => vec![world.command(Some(names[usize::from(user) + 1]), Operation::Undo)],
         Step::Snooze(number, seconds) => {
-            let (incidents, duration) = (vec![IncidentNumber(number)], Duration::from_secs(seconds));
+            let (incidents, duration) = (vec![IncidentNumber::new(number)], Duration::from_secs(seconds));
             vec![
                 world.command(
                     Some("ann"),
@@ -180,8 +180,8 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
             ]
         }
         Step::Merge(into, source) => {
-            let sources = vec![IncidentNumber(source)];
-            vec![world.command(Some("ann"), Operation::Merge { into: IncidentNumber(into), sources })]
+            let sources = vec![IncidentNumber::new(source)];
+            vec![world.command(Some("ann"), Operation::Merge { into: IncidentNumber::new(into), sources })]
         }
         Step::Urgency(number, high) => {
             let mut change = change(number);
@@ -190,7 +190,7 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
         }
         Step::User(talk, number, user, entry) => {
             let name = names[usize::from(user)];
-            let ask = user_operation(talk, IncidentNumber(number), world.user(name), entry);
+            let ask = user_operation(talk, IncidentNumber::new(number), world.user(name), entry);
             vec![world.command(Some(name), ask)]
         }
         Step::Settle(page, reached, unknown) => {
@@ -210,7 +210,7 @@ fn inputs(world: &mut World, step: &Step) -> Vec<Input> {
             vec![world.command(None, ask)]
         }
         Step::Archive(number) => {
-            let number = IncidentNumber(number);
+            let number = IncidentNumber::new(number);
             let revision = world.state.incidents.get(&number).map_or(0, |incident| incident.revision);
             vec![Input::Archived { number, revision }]
         }
@@ -253,7 +253,7 @@ fn new_incident(world: &World, key: Option<u8>) -> NewIncident {
         urgency: None,
         priority: None,
         details: None,
-        incident_key: key.map(|key| DedupKey(key.to_string().into())),
+        incident_key: key.map(|key| DedupKey::new(key.to_string())),
         assignees: vec![],
         policy: None,
     }
@@ -301,7 +301,7 @@ fn decide_checked(world: &mut World, batch: &[Input]) -> Vec<Fact> {
 fn check_numbers(mut last: u64, facts: &[Fact]) -> u64 {
     for fact in facts {
         if let Fact::IncidentOpened(opened) = fact {
-            assert_eq!(opened.number.0, last + 1);
+            assert_eq!(opened.number.get(), last + 1);
             last += 1;
         }
     }
@@ -443,7 +443,7 @@ fn a_long_timeline_is_cut_in_the_middle_and_keeps_its_notes_and_indices() {
     let mut world = World::new();
     let first = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[first]);
-    let note = Operation::AddNote { incident: IncidentNumber(1), content: "keep me".into() };
+    let note = Operation::AddNote { incident: IncidentNumber::new(1), content: "keep me".into() };
     for _ in 0..70 {
         for status in [StatusChange::Acknowledged, StatusChange::Triggered] {
             let mut change = change(1);
@@ -463,7 +463,7 @@ fn a_long_timeline_is_cut_in_the_middle_and_keeps_its_notes_and_indices() {
             world.state = decide(&world.state, &[input], world.now).state;
         }
     }
-    let incident = &world.state.incidents[&IncidentNumber(1)];
+    let incident = &world.state.incidents[&IncidentNumber::new(1)];
     assert!(incident.timeline.len() <= crate::incidents::evolve::TIMELINE_MAX);
     let kept = incident.log_entry(index).map(|entry| &entry.what);
     assert_eq!(kept, Some(&LogEntryKind::Annotated { content: "keep me".into(), edited: None }));

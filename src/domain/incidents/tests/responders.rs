@@ -38,14 +38,14 @@ fn whoever_is_asked_for_help_gets_a_page_of_their_own() {
          4m: rejected: incident #1 is resolved already",
     );
     let (world, _) = run("0m trigger db; 1m ann ask 1 bob; 2m bob join 1");
-    let responder = &world.state.incidents[&IncidentNumber(1)].responders[0];
+    let responder = &world.state.incidents[&IncidentNumber::new(1)].responders[0];
     assert_eq!((responder.reply, &*responder.message), (Reply::Joined, "help"));
 }
 
 #[test]
 fn a_policy_is_asked_as_its_first_level() {
     let (mut world, _) = run("policy bob,cid 5m / ann 5m; 0m trigger db; 1m bob ack 1");
-    let (incident, policy) = (IncidentNumber(1), world.policy);
+    let (incident, policy) = (IncidentNumber::new(1), world.policy);
     let mut ask = |policies: Vec<_>| {
         let ask = Operation::RequestResponders { incident, message: "".into(), users: vec![], policies };
         world.submit(Some("ann"), ask)
@@ -68,7 +68,7 @@ fn subscribers_are_told_also_that_it_is_over() {
          4m: tell bob, tell cid",
     );
     let (mut world, _) = run("0m trigger db; 1m ann subscribe 1 bob,cid");
-    let incident = IncidentNumber(1);
+    let incident = IncidentNumber::new(1);
     let bob = world.user("bob");
     let ask = Operation::ChangeSubscribers { incident, add: vec![], remove: vec![bob, world.user("eve")] };
     assert_eq!(world.submit(Some("ann"), ask), CommandResult::Done(CommandOutput::Changed));
@@ -82,7 +82,7 @@ fn subscribers_are_told_also_that_it_is_over() {
 #[test]
 fn notes_are_changed_by_their_author_or_an_admin() {
     let (mut world, _) = run("0m trigger db; 1m ann ack 1");
-    let incident = IncidentNumber(1);
+    let incident = IncidentNumber::new(1);
     let note = Operation::AddNote { incident, content: "a fuse".into() };
     let CommandResult::Done(CommandOutput::Note(_, entry)) = world.submit(Some("ann"), note) else {
         panic!()
@@ -114,7 +114,7 @@ fn notes_are_changed_by_their_author_or_an_admin() {
 #[test]
 fn links_lead_somewhere_and_are_there_once() {
     let (mut world, _) = run("0m trigger db");
-    let incident = IncidentNumber(1);
+    let incident = IncidentNumber::new(1);
     let mut add = |href: &str| {
         let ask = Operation::AddLink { incident, href: href.into(), text: "runbook".into() };
         world.submit(Some("ann"), ask)

@@ -151,7 +151,7 @@ fn problem(spoil: impl Fn(&mut LayerFields)) -> String {
 
 #[test]
 fn a_layer_that_makes_no_sense_is_refused_and_the_field_named() {
-    let nobody = UserId("PNOBODY".parse().unwrap());
+    let nobody = UserId::from("PNOBODY".parse().unwrap());
     let starts = |problem: &str, expected: &str| assert!(problem.starts_with(expected), "{problem}");
     starts(
         &problem(|it| it.users.clear()),
@@ -281,12 +281,12 @@ fn overrides_change_only_what_is_still_to_come() {
     says(new(at(8), at(10)), "override.end is in the past");
     says(new(at(12), at(12)), "override.end is not after its start");
     says(new(at(11), at(99_999_999)), "override.end must be between 1970 and 2200");
-    let nobody = UserId("PNOBODY".parse().unwrap());
+    let nobody = UserId::from("PNOBODY".parse().unwrap());
     let strange = NewOverride { user: nobody, start: at(11), end: at(12) };
     says(Operation::CreateOverride { schedule, new: strange }, "override.user: no user with the id PNOBODY");
     // The past stays as it was: the override begins now.
-    let running = OverrideId(world.create(new(at(8), at(12))));
-    let later = OverrideId(world.create(new(at(20), at(21))));
+    let running = OverrideId::from(world.create(new(at(8), at(12))));
+    let later = OverrideId::from(world.create(new(at(20), at(21))));
     let overrides = |world: &World| world.state.schedules[&schedule].overrides.clone();
     assert_eq!(overrides(&world)[0].start, at(10));
     world.now = at(11);
@@ -327,7 +327,7 @@ fn what_is_in_use_is_not_deleted() {
     let rules = |rule| Box::new(PolicyChange { rules: Some(vec![rule]), ..PolicyChange::default() });
     let policy = world.policy;
     let change_policy = |rule| Operation::UpdatePolicy { id: policy, change: rules(rule) };
-    let missing = ScheduleId("PNOTHER".parse().unwrap());
+    let missing = ScheduleId::from("PNOTHER".parse().unwrap());
     let verdict = world.submit(None, change_policy(target(Target::Schedule(missing))));
     let CommandResult::Rejected(rejection) = verdict else { panic!("a policy that points nowhere") };
     assert_eq!(rejection.to_string(), "level 1: no schedule with the id PNOTHER");
@@ -377,7 +377,7 @@ fn a_feed_ends_and_a_calendar_changes() {
     let mut world = World::new();
     let ann = world.user("ann");
     let new = NewFeed { sha256: "ab".repeat(32).into(), of: FeedScope::User(ann) };
-    let feed = FeedId(world.create(Operation::IssueFeed(Box::new(new.clone()))));
+    let feed = FeedId::from(world.create(Operation::IssueFeed(Box::new(new.clone()))));
     let twice = world.submit(None, Operation::IssueFeed(Box::new(new)));
     assert!(matches!(twice, CommandResult::Rejected(_)), "{twice:?}");
     assert_eq!(
@@ -396,7 +396,7 @@ fn a_feed_ends_and_a_calendar_changes() {
         users: Some(vec![ann, bob, ann]),
         absences: Some(vec![span(3, 4), span(1, 2)]),
     };
-    let id = crate::id::CalendarId(world.create(Operation::CreateCalendar(Box::new(new))));
+    let id = crate::id::CalendarId::from(world.create(Operation::CreateCalendar(Box::new(new))));
     assert_eq!(world.state.absences.of(ann), [span(1, 2), span(3, 4)]);
     let update = |change| Operation::UpdateCalendar { id, change: Box::new(change) };
     let same = CalendarChange { absences: Some(vec![span(1, 2), span(3, 4)]), ..CalendarChange::default() };

@@ -229,7 +229,7 @@ fn input(world: &mut World, words: &str) -> Vec<Input> {
 }
 
 pub(super) fn change(number: u64) -> IncidentChange {
-    IncidentChange::of(IncidentNumber(number))
+    IncidentChange::of(IncidentNumber::new(number))
 }
 
 fn command(world: &mut World, user: &str, words: &[&str]) -> Input {
@@ -255,8 +255,8 @@ fn command(world: &mut World, user: &str, words: &[&str]) -> Input {
 /// `cover ops cid 5m 20m` (an override, from when until when after the start), `uncover ops 1` (its first override),
 /// `undo`.
 fn other_operation(world: &World, words: &[&str]) -> Option<Operation> {
-    let incident = IncidentNumber(words.get(1).and_then(|word| word.parse().ok()).unwrap_or(0));
-    let numbers = |text: &str| text.split(',').map(|n| IncidentNumber(n.parse().unwrap())).collect();
+    let incident = IncidentNumber::new(words.get(1).and_then(|word| word.parse().ok()).unwrap_or(0));
+    let numbers = |text: &str| text.split(',').map(|n| IncidentNumber::new(n.parse().unwrap())).collect();
     let users = |text: &str| text.split(',').map(|name| world.user(name)).collect();
     Some(match words[0] {
         "snooze" => Operation::Snooze {
@@ -296,8 +296,8 @@ fn other_operation(world: &World, words: &[&str]) -> Option<Operation> {
 
 /// The notify stage's facts when a page with one notification is completed.
 fn page(world: &World, n: u64, fate: &str) -> Vec<Input> {
-    let page = PageId { epoch: 0, n };
-    let known = |page: &crate::incident::LevelPage| page.id.n == n;
+    let page = PageId::new(0, n);
+    let known = |page: &crate::incident::LevelPage| page.id.n() == n;
     let incident = world.state.incidents.values().find_map(|incident| {
         Some((incident.number, incident.escalation.pages.iter().find(|p| known(p))?.user))
     });
@@ -312,7 +312,7 @@ fn page(world: &World, n: u64, fate: &str) -> Vec<Input> {
     let (reached, unknown, at) = (fate == "reached", fate == "unknown", world.now);
     vec![
         Input::Notify(notify::Fact::NotificationEnded {
-            id: NotificationId { page, n: 0 },
+            id: NotificationId::new(page, 0),
             number,
             user,
             channel: method.channel,

@@ -62,13 +62,13 @@ pub(super) fn set_up(world: &mut World, what: &str, rest: &str) {
 fn service(world: &mut World, name: &str, user: &str) {
     let rules = vec![level(30, &[world.user(user)])];
     let policy = PolicyChange { name: Some(name.into()), rules: Some(rules), ..PolicyChange::default() };
-    let policy = PolicyId(world.create(Operation::CreatePolicy(Box::new(policy))));
+    let policy = PolicyId::from(world.create(Operation::CreatePolicy(Box::new(policy))));
     let change = ServiceChange {
         name: Some(name.into()),
         escalation_policy: Some(policy),
         ..ServiceChange::default()
     };
-    let id = ServiceId(world.create(Operation::CreateService(Box::new(change))));
+    let id = ServiceId::from(world.create(Operation::CreateService(Box::new(change))));
     world.services.push((name.to_owned(), id));
 }
 
@@ -172,7 +172,7 @@ pub(super) fn ping(world: &mut World, words: &[&str]) -> Input {
 /// A provider reports that the message of a page did not arrive, which it had accepted.
 pub(super) fn undelivered(world: &mut World, page: u64) -> Input {
     let found = world.state.incidents.values().find_map(|incident| {
-        let page = incident.escalation.pages.iter().find(|known| known.id.n == page)?;
+        let page = incident.escalation.pages.iter().find(|known| known.id.n() == page)?;
         Some((incident.number, page.user))
     });
     // An acknowledged incident keeps its pages; a resolved one does not.
@@ -216,7 +216,7 @@ pub(super) fn set_event_fields(input: &mut Input, words: &[&str]) {
     }
     let action = serde_json::to_value(event.action).unwrap();
     let body = serde_json::json!({
-        "event_action": action, "dedup_key": event.dedup_key.0.as_ref(), "payload": payload,
+        "event_action": action, "dedup_key": event.dedup_key.as_str(), "payload": payload,
     });
     event.body = RawBody(serde_json::to_vec(&body).unwrap().into());
 }

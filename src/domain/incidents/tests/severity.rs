@@ -202,7 +202,7 @@ fn a_trigger_that_reopens_may_be_worse_than_before() {
 fn an_alert_is_as_bad_as_the_worst_of_its_events_and_keeps_what_people_wrote() {
     let (mut world, _) = run("severity-based; rule title if severity == 'warning' then set summary=S; \
          0m trigger db severity=warning; 1m trigger db severity=critical; 2m trigger db severity=info");
-    let incident = |world: &super::world::World| world.state.incidents[&IncidentNumber(1)].clone();
+    let incident = |world: &super::world::World| world.state.incidents[&IncidentNumber::new(1)].clone();
     let alert = &incident(&world).alerts[0];
     assert_eq!((alert.severity(), alert.summary(), alert.events), (Severity::Critical, "S", 3));
     assert_eq!(alert.digest.severity, Severity::Warning);

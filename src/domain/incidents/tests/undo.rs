@@ -33,7 +33,7 @@ fn an_undone_acknowledgement_escalates_where_it_was() {
 
 #[test]
 fn an_undone_acknowledgement_takes_the_answer_back_that_it_was() {
-    let reply = |story: &str| run(story).0.state.incidents[&IncidentNumber(1)].responders[0].reply;
+    let reply = |story: &str| run(story).0.state.incidents[&IncidentNumber::new(1)].responders[0].reply;
     assert_eq!(reply("0m trigger db; 1m ann ask 1 bob; 2m bob ack 1"), Reply::Joined);
     assert_eq!(reply("0m trigger db; 1m ann ask 1 bob; 2m bob ack 1; 3m bob undo"), Reply::Pending);
     // Another user's reply stays.
@@ -48,7 +48,7 @@ fn who_cannot_be_paged_anew_is_not_waited_for() {
     let (mut world, _) = run("0m trigger db; 5m ann ack 1");
     world.drop_contacts("ann");
     world.submit(Some("ann"), Operation::Undo);
-    let incident = &world.state.incidents[&IncidentNumber(1)];
+    let incident = &world.state.incidents[&IncidentNumber::new(1)];
     assert_eq!((incident.escalation.level, incident.assignments[0].user), (2, world.user("bob")));
 }
 
@@ -62,7 +62,7 @@ fn an_undone_assignment_gives_it_back() {
          30m: #1 level 2 bob, page bob",
     );
     let (world, _) = run("0m trigger db; 5m ann assign 1 cid; 6m ann undo");
-    assert_eq!(world.state.incidents[&IncidentNumber(1)].assignments[0].user, world.user("ann"));
+    assert_eq!(world.state.incidents[&IncidentNumber::new(1)].assignments[0].user, world.user("ann"));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn an_undone_merge_takes_the_alerts_back_as_they_are_by_now() {
     );
     let (world, _) =
         run("0m trigger a + trigger b; 1m ann merge 1 2; 3m trigger b; 4m ann undo; 5m trigger b");
-    let incident = &world.state.incidents[&IncidentNumber(2)];
+    let incident = &world.state.incidents[&IncidentNumber::new(2)];
     assert_eq!((incident.alerts.len(), incident.alerts[0].events), (1, 3));
     // An incident whose alerts were resolved meanwhile does not reopen; nor does the other one stay open for it.
     check(

@@ -19,12 +19,12 @@ fn undoable(world: &World, action: u8, number: u64, other: u64) -> Operation {
         1 => change.assignees = Some(vec![world.user("cid")]),
         2 => change.escalation_level = Some(1),
         3 => {
-            let incidents = vec![IncidentNumber(number), IncidentNumber(other)];
+            let incidents = vec![IncidentNumber::new(number), IncidentNumber::new(other)];
             return Operation::Snooze { incidents, duration: Duration::from_secs(60), if_open: true };
         }
         _ => {
-            let sources = vec![IncidentNumber(other)];
-            return Operation::Merge { into: IncidentNumber(number), sources };
+            let sources = vec![IncidentNumber::new(other)];
+            return Operation::Merge { into: IncidentNumber::new(number), sources };
         }
     }
     Operation::UpdateIncidents(vec![change])
@@ -45,7 +45,7 @@ fn without_undo_traces(state: &State) -> State {
         (incident.revision, incident.updated_at, incident.acted) = (0, incident.created_at, None);
         incident.alerts.retain(|alert| alert.moved.is_none());
         for page in &mut incident.escalation.pages {
-            (page.id, page.at) = (PageId { epoch: 0, n: 0 }, None);
+            (page.id, page.at) = (PageId::new(0, 0), None);
         }
         incident.escalation.pages.sort_by_key(|page| page.user);
         for unsure in &mut incident.escalation.unsure {

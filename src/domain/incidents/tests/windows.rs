@@ -145,7 +145,7 @@ fn a_window_comes_again_every_week() {
         weekly: Some(Some(weekly)),
         ..WindowChange::default()
     };
-    let id = MaintenanceWindowId(world.create(Operation::CreateWindow(Box::new(change))));
+    let id = MaintenanceWindowId::from(world.create(Operation::CreateWindow(Box::new(change))));
     let times = |world: &World| {
         let window = &world.state.windows[&id];
         (super::script::since_start(window.start), super::script::since_start(window.end))

@@ -52,7 +52,7 @@ pub(crate) fn sealed(text: &str) -> Sealed {
 
 pub(crate) fn new_user(name: &str) -> NewUser {
     NewUser {
-        key: SealedKey("key".into()),
+        key: SealedKey::new("key"),
         name: name.into(),
         email: sealed(&format!("{name}@example.org")),
         role: Role::User,
@@ -65,7 +65,7 @@ pub(crate) fn new_user(name: &str) -> NewUser {
 
 pub(crate) fn founding() -> Bootstrap {
     Bootstrap {
-        id_key: IdKey([1, 2]),
+        id_key: IdKey::new([1, 2]),
         user: new_user("eve"),
         console: sealed("console"),
         routing_key: RoutingKey::from_random([1; 16]),
@@ -106,29 +106,29 @@ impl World {
             now: START.minus(Duration::from_secs(1)),
             users: Vec::new(),
             schedules: Vec::new(),
-            service: ServiceId("P000000".parse().unwrap()),
-            policy: PolicyId("P000000".parse().unwrap()),
+            service: ServiceId::from("P000000".parse().unwrap()),
+            policy: PolicyId::from("P000000".parse().unwrap()),
             services: Vec::new(),
             log: Vec::new(),
             ids: 0,
             seq: 0,
         };
-        let eve = UserId(world.create(Operation::Bootstrap(Box::new(founding()))));
+        let eve = UserId::from(world.create(Operation::Bootstrap(Box::new(founding()))));
         world.users.push(("eve".to_owned(), eve));
         world.now = START;
         for name in ["ann", "bob", "cid"] {
-            let id = UserId(world.create(Operation::CreateUser(Box::new(new_user(name)))));
+            let id = UserId::from(world.create(Operation::CreateUser(Box::new(new_user(name)))));
             world.users.push((name.to_owned(), id));
         }
         let rules = vec![level(30, &[world.user("ann")]), level(30, &[world.user("bob")])];
         let change = PolicyChange { name: Some("two".into()), rules: Some(rules), ..PolicyChange::default() };
-        world.policy = PolicyId(world.create(Operation::CreatePolicy(Box::new(change))));
+        world.policy = PolicyId::from(world.create(Operation::CreatePolicy(Box::new(change))));
         let change = ServiceChange {
             name: Some("web".into()),
             escalation_policy: Some(world.policy),
             ..ServiceChange::default()
         };
-        world.service = ServiceId(world.create(Operation::CreateService(Box::new(change))));
+        world.service = ServiceId::from(world.create(Operation::CreateService(Box::new(change))));
         let integration = NewIntegration {
             setup: Default::default(),
             name: "events".into(),
@@ -151,7 +151,7 @@ impl World {
             layers: Some(layers),
             ..ScheduleChange::default()
         };
-        let id = ScheduleId(self.create(Operation::CreateSchedule(Box::new(change))));
+        let id = ScheduleId::from(self.create(Operation::CreateSchedule(Box::new(change))));
         self.schedules.push((name.to_owned(), id));
         id
     }
@@ -212,7 +212,7 @@ impl World {
             sent_as: None,
             routing_key: key(),
             action,
-            dedup_key: DedupKey(dedup_key.into()),
+            dedup_key: DedupKey::new(dedup_key),
             digest: (action == EventAction::Trigger).then_some(digest),
             assumptions: None,
             body: crate::event::RawBody::default(),

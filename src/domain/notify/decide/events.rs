@@ -24,8 +24,8 @@ impl Draft {
         first: PageId,
     ) {
         let messages = events.iter().flat_map(|event| to.iter().map(move |to| (*event, *to)));
-        for (n, ((number, purpose), to)) in (first.n..).zip(messages) {
-            self.plan_event(PageId { n, ..first }, number, purpose, to);
+        for (n, ((number, purpose), to)) in (first.n()..).zip(messages) {
+            self.plan_event(PageId::new(first.epoch(), n), number, purpose, to);
         }
     }
 
@@ -33,14 +33,14 @@ impl Draft {
         let contact = contact(to);
         let queue = self.state.queues.get(&(contact.channel, contact.id));
         let waiting = queue.map_or(0, |queue| queue.ordinary.waiting.len());
-        let is_next = self.events_to(number, UserId(to)).next().is_none();
+        let is_next = self.events_to(number, UserId::from(to)).next().is_none();
         // The one before is given up by then.
         let due = if is_next { self.now } else { self.now.plus(2 * MAIL_RETRY_AGE_MAX) };
         self.plan(&UserPaged {
             page,
             number,
-            service: ServiceId(to),
-            user: UserId(to),
+            service: ServiceId::from(to),
+            user: UserId::from(to),
             urgency: Urgency::High,
             purpose,
             at: self.now,
@@ -50,7 +50,7 @@ impl Draft {
         });
         if waiting >= EVENTS_WAITING_MAX {
             let reason = Arc::from("too many messages wait for this receiver");
-            self.end_all(&[NotificationId { page, n: 0 }], &failed(&reason));
+            self.end_all(&[NotificationId::new(page, 0)], &failed(&reason));
         }
     }
 
@@ -82,5 +82,5 @@ impl Draft {
 /// Addresses are read when a message is sent.
 fn contact(to: ObjectId) -> PageContact {
     let address = Sealed { text: "".into(), fingerprint: "".into() };
-    PageContact { id: ContactMethodId(to), channel: Channel::Subscription, address, secret: None }
+    PageContact { id: ContactMethodId::from(to), channel: Channel::Subscription, address, secret: None }
 }

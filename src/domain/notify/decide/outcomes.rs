@@ -82,7 +82,7 @@ impl Draft {
         }
         self.emit(Fact::EpochStarted { epoch, at: self.now });
         let reason = Arc::from("the installation was restored from a backup");
-        let open = self.state.notifications.keys().filter(|id| id.page.epoch < epoch);
+        let open = self.state.notifications.keys().filter(|id| id.page().epoch() < epoch);
         let open: Vec<_> = open.copied().collect();
         self.end_all(&open, &NotifyOutcome::Unknown { reason });
     }
@@ -125,7 +125,7 @@ impl Draft {
 
     /// Whether it tests a contact method of a user, who waits for the first result.
     fn is_test(&self, id: NotificationId) -> bool {
-        let is_ping = self.state.pages.get(&id.page).is_some_and(|page| page.purpose == Purpose::Ping);
+        let is_ping = self.state.pages.get(&id.page()).is_some_and(|page| page.purpose == Purpose::Ping);
         let message = self.state.notifications.get(&id);
         is_ping && message.is_some_and(|message| message.contact.channel != Channel::Subscription)
     }
@@ -136,7 +136,7 @@ impl Draft {
             self.end(*id, outcome.clone());
         }
         for page in by_page(ids).into_keys() {
-            let of_the_past = page.epoch < self.state.epoch;
+            let of_the_past = page.epoch() < self.state.epoch;
             if of_the_past || self.state.pages.get(&page).is_some_and(|page| page.reached) {
                 self.settle(page);
             } else {
@@ -147,7 +147,7 @@ impl Draft {
 
     fn end(&mut self, id: NotificationId, outcome: NotifyOutcome) {
         let Some(message) = self.state.notifications.get(&id) else { return };
-        let Some(page) = self.state.pages.get(&id.page).cloned() else { return };
+        let Some(page) = self.state.pages.get(&id.page()).cloned() else { return };
         let (number, user, at) = (page.number, page.user, self.now);
         let (channel, contact_method) = (message.contact.channel, message.contact.id);
         let informs = page.purpose.informs();
@@ -161,7 +161,7 @@ impl Draft {
             informs,
             at,
         });
-        if id.page.epoch == self.state.epoch {
+        if id.page().epoch() == self.state.epoch {
             self.send_next_event(&page);
         }
     }
@@ -184,7 +184,7 @@ pub(super) fn failed(reason: &Arc<str>) -> NotifyOutcome {
 
 fn by_page(ids: &[NotificationId]) -> BTreeMap<PageId, Vec<NotificationId>> {
     ids.iter().fold(BTreeMap::new(), |mut pages: BTreeMap<_, Vec<_>>, id| {
-        pages.entry(id.page).or_default().push(*id);
+        pages.entry(id.page()).or_default().push(*id);
         pages
     })
 }

@@ -78,7 +78,7 @@ impl Draft {
         let pages = self.state.pages_of(number).filter(|id| self.state.pages.get(id).is_some_and(awaits));
         for page in pages.collect::<Vec<_>>() {
             self.emit(Fact::DeliveryFailed { page, receipt: Arc::clone(receipt) });
-            if page.epoch < self.state.epoch {
+            if page.epoch() < self.state.epoch {
                 // Nothing is sent under an id that the time before the restore may have used.
                 self.settle(page);
             } else {
@@ -173,7 +173,7 @@ impl Draft {
         if let Some(id) = self.next_planned(id, untried) {
             self.emit(Fact::NotificationAdvanced { id, due: self.now });
         } else if let Some(contact) = next_spare(page) {
-            let id = NotificationId { page: id, n: page.next };
+            let id = NotificationId::new(id, page.next);
             self.emit(Fact::NotificationPlanned { id, due: self.now, contact, may_repeat: true });
         } else if let Some(id) = self.next_planned(id, |contact| usable(&contact)) {
             self.emit(Fact::NotificationAdvanced { id, due: self.now });

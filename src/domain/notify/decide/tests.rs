@@ -28,21 +28,21 @@ const US: Uuid = Uuid::from_u128(1);
 const THEM: Uuid = Uuid::from_u128(2);
 
 fn object(n: u64) -> ObjectId {
-    IdKey([1, 2]).object_id(n)
+    IdKey::new([1, 2]).object_id(n)
 }
 
 fn user(n: u64) -> UserId {
-    UserId(object(1_000 + n))
+    UserId::from(object(1_000 + n))
 }
 
 fn service(n: u64) -> ServiceId {
-    ServiceId(object(2_000 + n))
+    ServiceId::from(object(2_000 + n))
 }
 
 /// A contact method of a user, one per channel.
 fn contact(of: u64, channel: Channel) -> PageContact {
     PageContact {
-        id: ContactMethodId(object(3_000 + of * 10 + channel as u64)),
+        id: ContactMethodId::from(object(3_000 + of * 10 + channel as u64)),
         channel,
         address: Sealed { text: Arc::from("sealed"), fingerprint: Arc::from("print") },
         secret: None,
@@ -50,7 +50,7 @@ fn contact(of: u64, channel: Channel) -> PageContact {
 }
 
 fn page_id(n: u64) -> PageId {
-    PageId { epoch: 0, n }
+    PageId::new(0, n)
 }
 
 /// The page `n`, about the incident `n`, of the service `n % 10`, for the user `n / 1000`.
@@ -63,7 +63,7 @@ fn paged(n: u64, at: Timestamp, steps: &[(u64, Channel)], spare: &[Channel]) -> 
     };
     UserPaged {
         page: page_id(n),
-        number: IncidentNumber(n),
+        number: IncidentNumber::new(n),
         service: service(n % 10),
         user: user(of),
         urgency: Urgency::High,
@@ -77,7 +77,7 @@ fn paged(n: u64, at: Timestamp, steps: &[(u64, Channel)], spare: &[Channel]) -> 
 
 fn acknowledged(n: u64, at: Timestamp) -> Said {
     Said::IncidentAcknowledged {
-        number: IncidentNumber(n),
+        number: IncidentNumber::new(n),
         by: Agent::Account,
         at,
         unacknowledge_at: None,
@@ -87,7 +87,7 @@ fn acknowledged(n: u64, at: Timestamp) -> Said {
 }
 
 fn resolved(n: u64, at: Timestamp) -> Said {
-    let (number, by, reason) = (IncidentNumber(n), Agent::Account, ResolveReason::Requested);
+    let (number, by, reason) = (IncidentNumber::new(n), Agent::Account, ResolveReason::Requested);
     Said::IncidentResolved { number, by, reason, at }
 }
 
@@ -104,7 +104,7 @@ fn show(facts: &[Fact]) -> String {
 
 fn show_one(fact: &Fact) -> String {
     match fact {
-        Fact::PagePlanned(paged) => format!("page {}", paged.page.n),
+        Fact::PagePlanned(paged) => format!("page {}", paged.page.n()),
         Fact::NotificationPlanned { id, contact, may_repeat, .. } => {
             format!("plan {} {:?}{}", ids(&[*id]), contact.channel, if *may_repeat { " again" } else { "" })
         }
@@ -127,17 +127,17 @@ fn show_one(fact: &Fact) -> String {
         Fact::NotificationsCancelled { ids: of, reason, .. } => format!("cancel {} {reason:?}", ids(of)),
         Fact::PageSettled { page, reached, unknown, .. } => {
             let what = if *reached { "reached" } else { "unreached" };
-            format!("{what} {}{}", page.n, if *unknown { " unknown" } else { "" })
+            format!("{what} {}{}", page.n(), if *unknown { " unknown" } else { "" })
         }
-        Fact::PageCheckPlanned { page, .. } => format!("check {}", page.n),
-        Fact::DeliveryFailed { page, .. } => format!("undelivered {}", page.n),
+        Fact::PageCheckPlanned { page, .. } => format!("check {}", page.n()),
+        Fact::DeliveryFailed { page, .. } => format!("undelivered {}", page.n()),
         Fact::EpochStarted { epoch, .. } => format!("epoch {epoch}"),
         Fact::FormatEnabled { format, .. } => format!("format {format}"),
     }
 }
 
 fn ids(ids: &[NotificationId]) -> String {
-    ids.iter().map(|id| format!("{}-{}", id.page.n, id.n)).collect::<Vec<_>>().join(",")
+    ids.iter().map(|id| format!("{}-{}", id.page().n(), id.n())).collect::<Vec<_>>().join(",")
 }
 
 fn parse(text: &str) -> Vec<NotificationId> {

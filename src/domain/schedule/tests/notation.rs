@@ -19,11 +19,16 @@ const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 
 pub(super) fn user(name: &str) -> UserId {
     let index = NAMES.iter().position(|known| *known == name).unwrap_or_else(|| panic!("who is {name}?"));
-    UserId(IdKey([1, 2]).object_id(index as u64))
+    UserId::from(IdKey::new([1, 2]).object_id(index as u64))
 }
 
 pub(super) fn name(user: UserId) -> &'static str {
-    NAMES.iter().enumerate().find(|(n, _)| UserId(IdKey([1, 2]).object_id(*n as u64)) == user).unwrap().1
+    NAMES
+        .iter()
+        .enumerate()
+        .find(|(n, _)| UserId::from(IdKey::new([1, 2]).object_id(*n as u64)) == user)
+        .unwrap()
+        .1
 }
 
 pub(super) fn duration(text: &str) -> Duration {
@@ -39,7 +44,7 @@ pub(super) fn duration(text: &str) -> Duration {
 
 pub(super) fn schedule(zone: &str) -> Schedule {
     Schedule {
-        id: ScheduleId("PSCHED1".parse().unwrap()),
+        id: ScheduleId::from("PSCHED1".parse().unwrap()),
         name: "primary".into(),
         description: None,
         time_zone: zone.into(),
@@ -56,11 +61,12 @@ pub(super) fn parse(text: &str) -> (Schedule, Absences) {
     let zone = Zone::named(&schedule.time_zone).unwrap();
     let mut absences = Absences::default();
     for (n, line) in lines.enumerate() {
-        let id = IdKey([3, 4]).object_id(n as u64);
+        let id = IdKey::new([3, 4]).object_id(n as u64);
         if let Some(rest) = line.strip_prefix("override ") {
             let (who, span) = who_and_span(&zone, rest);
             let Span { start, end } = span;
-            let made = Override { id: OverrideId(id), user: who, start, end, created_at: Timestamp::EPOCH };
+            let made =
+                Override { id: OverrideId::from(id), user: who, start, end, created_at: Timestamp::EPOCH };
             schedule.overrides.push(made);
         } else if let Some(rest) = line.strip_prefix("away ") {
             let (who, span) = who_and_span(&zone, rest);
@@ -68,7 +74,7 @@ pub(super) fn parse(text: &str) -> (Schedule, Absences) {
             spans.push(span);
             absences.set(who, spans);
         } else {
-            schedule.layers.push(layer(&zone, LayerId(id), line));
+            schedule.layers.push(layer(&zone, LayerId::from(id), line));
         }
     }
     (schedule, absences)

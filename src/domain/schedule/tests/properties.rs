@@ -44,7 +44,7 @@ fn layers() -> impl Strategy<Value = Vec<Layer>> {
             let length: Option<u64> = length;
             Layer {
                 working_days: turn % (24 * HOUR) == 0 && n == 1,
-                id: LayerId(IdKey([3, 4]).object_id(n)),
+                id: LayerId::from(IdKey::new([3, 4]).object_id(n)),
                 name: "layer".into(),
                 start: at(start),
                 end: length.map(|length| at(start + length)),
@@ -68,7 +68,7 @@ pub(crate) fn schedules() -> impl Strategy<Value = (Schedule, Absences)> {
         schedule.overrides = (0..)
             .zip(overrides)
             .map(|(n, (who, start, length))| Override {
-                id: OverrideId(IdKey([5, 6]).object_id(n)),
+                id: OverrideId::from(IdKey::new([5, 6]).object_id(n)),
                 user: user(NAMES[who]),
                 start: at(start),
                 end: at(start + length),

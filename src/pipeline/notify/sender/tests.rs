@@ -24,7 +24,7 @@ use pd_domain::user::{ContactHealth, ContactMethod, Role, Urgency, User};
 #[cfg(test)]
 use crate::notify::fixture;
 
-const KEY: IdKey = IdKey([3, 4]);
+const KEY: IdKey = IdKey::new([3, 4]);
 const START: Timestamp = Timestamp::from_millis(1_700_000_000_000);
 const US: Uuid = Uuid::from_u128(1);
 
@@ -89,12 +89,12 @@ fn object(n: u64) -> ObjectId {
 }
 
 fn user_id() -> UserId {
-    UserId(object(1))
+    UserId::from(object(1))
 }
 
 /// The user has one contact method per channel.
 fn method_id(channel: Channel) -> ContactMethodId {
-    ContactMethodId(object(10 + channel as u64))
+    ContactMethodId::from(object(10 + channel as u64))
 }
 
 fn incident(number: u64, status: Status) -> Incident {
@@ -197,13 +197,13 @@ impl Bench {
         };
         for n in 1..=count {
             self.incidents.send_modify(|state| {
-                state.incidents.insert(IncidentNumber(n), Arc::new(incident(n, Status::Triggered)));
+                state.incidents.insert(IncidentNumber::new(n), Arc::new(incident(n, Status::Triggered)));
                 state.pages_total = n;
             });
             self.inputs.push(Input::Incidents(Said::UserPaged(Box::new(UserPaged {
-                page: PageId { epoch: 0, n },
-                number: IncidentNumber(n),
-                service: ServiceId(object(2)),
+                page: PageId::new(0, n),
+                number: IncidentNumber::new(n),
+                service: ServiceId::from(object(2)),
                 user: user_id(),
                 urgency: Urgency::High,
                 purpose: Purpose::Triggered,
@@ -297,17 +297,17 @@ async fn the_last_look_finds_what_is_not_needed() {
     bench.turn();
     // The first page is on its way alone; the others wait. Meanwhile they change.
     bench.incidents.send_modify(|state| {
-        state.incidents.insert(IncidentNumber(1), Arc::new(incident(1, Status::Acknowledged)));
-        state.incidents.remove(&IncidentNumber(3));
+        state.incidents.insert(IncidentNumber::new(1), Arc::new(incident(1, Status::Acknowledged)));
+        state.incidents.remove(&IncidentNumber::new(3));
     });
     bench.drain().await;
     let told: Vec<Vec<u64>> = (mail.seen.lock().unwrap().iter())
-        .map(|message| message.about.iter().map(|about| about.incident.number.0).collect())
+        .map(|message| message.about.iter().map(|about| about.incident.number.get()).collect())
         .collect();
     assert_eq!(told, [vec![2, 4, 5]]);
     let cancelled: Vec<_> = (bench.facts.iter())
         .filter_map(|fact| match fact {
-            Fact::NotificationsCancelled { number, reason, .. } => Some((number.0, *reason)),
+            Fact::NotificationsCancelled { number, reason, .. } => Some((number.get(), *reason)),
             _ => None,
         })
         .collect();

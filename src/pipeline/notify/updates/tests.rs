@@ -70,8 +70,9 @@ fn a_message_about_several_incidents_is_one() {
     let one = incident(1, &triggered, &account, &["d:1"]);
     let two = incident(2, &triggered, &account, &["d:1", "d:2"]);
     let sent = sent_messages(&state(&[&one, &two]));
-    let numbers =
-        |key: &str| sent[&(Channel::Slack, Arc::from(key))].incidents.iter().map(|n| n.0).collect::<Vec<_>>();
+    let numbers = |key: &str| {
+        sent[&(Channel::Slack, Arc::from(key))].incidents.iter().map(|n| n.get()).collect::<Vec<_>>()
+    };
     assert_eq!((numbers("d:1"), numbers("d:2")), (vec![1, 2], vec![2]));
 }
 

@@ -79,7 +79,7 @@ impl Request<'_> {
             "success": at.is_some(), "isSuccess": at.is_some(), "action": result.action, "status": status,
             "processedAt": result.at.to_iso_millis(), "integrationId": result.integration,
             "alertId": at.map(|at| self.alert_id(at)).unwrap_or_default(),
-            "alias": at.and_then(|at| state.alert(at)).map_or("", |(_, alert)| &alert.dedup_key.0),
+            "alias": at.and_then(|at| state.alert(at)).map_or("", |(_, alert)| alert.dedup_key.as_str()),
         }))
     }
 

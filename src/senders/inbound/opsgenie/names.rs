@@ -47,7 +47,7 @@ impl Request<'_> {
             "tiny" | "tinyid" => {
                 let (number, index) = id.split_once('.').unwrap_or((id, "0"));
                 let both = number.parse().ok().zip(index.parse().ok());
-                both.map(|(number, index)| AlertPosition { number: IncidentNumber(number), index })
+                both.map(|(number, index)| AlertPosition { number: IncidentNumber::new(number), index })
             }
             "" | "id" => match self.id_key.decode(id) {
                 Some(LongId::Alert(number, index)) => Some(AlertPosition { number, index }),

@@ -165,7 +165,7 @@ mod tests {
 
     fn facets(number: u64, revision: u32) -> Facets {
         Facets {
-            number: IncidentNumber(number),
+            number: IncidentNumber::new(number),
             revision,
             service: "PSV0001".parse().unwrap(),
             urgency: Urgency::High,
@@ -190,12 +190,12 @@ mod tests {
             kept: of.iter().map(|(number, revision)| facets(*number, *revision)).collect(),
             ..Change::default()
         };
-        let dropped = |number| Change { dropped: vec![IncidentNumber(number)], ..Change::default() };
+        let dropped = |number| Change { dropped: vec![IncidentNumber::new(number)], ..Change::default() };
         let changes =
             [kept(&[(1, 1), (2, 1)]), kept(&[(1, 2)]), kept(&[(1, 2), (1, 1)]), dropped(2), dropped(9)];
         let found = |upto: usize| {
             let catalog = fold(&changes[..upto]);
-            let of = |number| catalog.document(IncidentNumber(number)).map(|(_, id)| id.as_u128());
+            let of = |number| catalog.document(IncidentNumber::new(number)).map(|(_, id)| id.as_u128());
             ([of(1), of(2)], catalog.oldest().0, catalog.index.len())
         };
         assert_eq!(found(1), ([Some(0), Some(0)], 0, 2));

@@ -80,7 +80,7 @@ impl CassandraArchive {
     }
 
     async fn write(&self, id: Uuid, facets: Facets, closed: Arc<ClosedIncident>) -> Result<(), Error> {
-        let number = facets.number.0.cast_signed();
+        let number = facets.number.get().cast_signed();
         let body = serde_json::to_vec(closed.as_ref())
             .map_err(|error| Error::Invalid(format!("incident {}: {error}", facets.number)))?;
         for key in &facets.keys {
@@ -94,7 +94,7 @@ impl CassandraArchive {
     pub(super) async fn delete_documents(&self, documents: Vec<Document>) -> Result<(), Error> {
         let deleting = stream::iter(documents).map(|(id, number)| async move {
             let Some(closed) = self.read_document(id, number).await? else { return Ok(()) };
-            let row = number.0.cast_signed();
+            let row = number.get().cast_signed();
             for key in Facets::of(&closed)?.keys {
                 self.store.write(&self.statements.delete_key, (stored(&key), row, id)).await?;
             }
@@ -120,7 +120,7 @@ impl CassandraArchive {
     }
 
     async fn read_document(&self, id: Uuid, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error> {
-        let answer = self.store.read(&self.statements.get, (id, number.0.cast_signed())).await?;
+        let answer = self.store.read(&self.statements.get, (id, number.get().cast_signed())).await?;
         let Some((body,)) = answer.first::<(Vec<u8>,)>()? else { return Ok(None) };
         let body = unpack(&body, DOCUMENT_MAX).map_err(Failure::unreadable)?;
         let document = serde_json::from_slice(&body);
@@ -142,7 +142,7 @@ impl CassandraArchive {
                 if found.len() >= max {
                     return Ok(found);
                 }
-                let number = IncidentNumber(number.cast_unsigned());
+                let number = IncidentNumber::new(number.cast_unsigned());
                 if catalog.document(number).is_some_and(|(_, current)| current == put) {
                     found.push(number);
                 }
@@ -157,5 +157,5 @@ impl CassandraArchive {
 
 /// A key as it is stored: never empty.
 fn stored(key: &DedupKey) -> String {
-    format!("={}", key.0)
+    format!("={key}")
 }

@@ -213,7 +213,7 @@ impl Archive for SqliteArchive {
 fn row(closed: &ClosedIncident) -> Result<(Facets, Vec<u8>), Error> {
     let facets = Facets::of(closed)?;
     let invalid = |error: String| Error::Invalid(format!("incident {}: {error}", facets.number));
-    stored(facets.number.0).map_err(|error| invalid(error.to_string()))?;
+    stored(facets.number.get()).map_err(|error| invalid(error.to_string()))?;
     let body = serde_json::to_vec(closed).map_err(|error| invalid(error.to_string()))?;
     Ok((facets, body))
 }

@@ -55,7 +55,7 @@ pub(super) fn document(
 ) -> Result<Option<Vec<u8>>, rusqlite::Error> {
     connection
         .prepare_cached("SELECT body FROM document WHERE number = ?1")?
-        .query_row([stored(number.0)?], |row| row.get(0))
+        .query_row([stored(number.get())?], |row| row.get(0))
         .optional()
 }
 
@@ -67,13 +67,13 @@ pub(super) fn by_key(
 ) -> Result<Vec<IncidentNumber>, rusqlite::Error> {
     connection
         .prepare_cached("SELECT number FROM incident_key WHERE key = ?1 ORDER BY number DESC LIMIT ?2")?
-        .query_map(params![key.0, i64::try_from(max).unwrap_or(i64::MAX)], number)?
+        .query_map(params![key.as_str(), i64::try_from(max).unwrap_or(i64::MAX)], number)?
         .collect()
 }
 
 /// The first column as the number of an incident; the writer stores no negative one.
 fn number(row: &Row<'_>) -> Result<IncidentNumber, rusqlite::Error> {
-    row.get(0).map(|number: i64| IncidentNumber(number.cast_unsigned()))
+    row.get(0).map(|number: i64| IncidentNumber::new(number.cast_unsigned()))
 }
 
 pub(super) fn event(

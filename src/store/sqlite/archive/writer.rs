@@ -182,15 +182,15 @@ fn put(
     let mut key = transaction.prepare_cached("INSERT INTO incident_key (key, number) VALUES (?1, ?2)")?;
     let mut count = 0;
     for (facets, body) in incidents {
-        let number = stored(facets.number.0)?;
+        let number = stored(facets.number.get())?;
         let changed = row.execute(params![
             number,
             facets.revision,
-            facets.service.0.as_str(),
+            facets.service.as_str(),
             facets.urgency.as_str(),
             facets.created_at.as_millis(),
             facets.resolved_at.as_millis(),
-            facets.users.iter().map(|user| user.0.as_str()).collect::<Vec<_>>().join(" "),
+            facets.users.iter().map(|user| user.as_str()).collect::<Vec<_>>().join(" "),
         ])?;
         if changed == 0 {
             continue;
@@ -198,7 +198,7 @@ fn put(
         document.execute(params![number, body])?;
         unkey.execute([number])?;
         for text in &facets.keys {
-            key.execute(params![text.0, number])?;
+            key.execute(params![text.as_str(), number])?;
         }
         changes.push(Change::Keep(facets));
         count += 1;
@@ -240,7 +240,7 @@ fn expire(
                 .prepare_cached(&format!("DELETE FROM {table} WHERE number = ?1"))?
                 .execute([number])?;
         }
-        changes.push(Change::Drop(IncidentNumber(number.cast_unsigned())));
+        changes.push(Change::Drop(IncidentNumber::new(number.cast_unsigned())));
     }
     let events = transaction
         .prepare_cached(
@@ -270,7 +270,7 @@ mod tests {
 
     fn incident(number: u64, document: usize) -> Work {
         let facets = Facets {
-            number: IncidentNumber(number),
+            number: IncidentNumber::new(number),
             revision: 1,
             service: "PSV0001".parse().unwrap(),
             urgency: pd_domain::user::Urgency::High,

@@ -213,7 +213,7 @@ fn door_id(log: &JournalName) -> Option<Uuid> {
 fn decode_events(log: &JournalName, entry: &Entry) -> Vec<Event> {
     if !log.as_str().ends_with("/events") {
         let nothing =
-            || Event { routing_key: None, dedup_key: DedupKey("".into()), action: None, marker: None };
+            || Event { routing_key: None, dedup_key: DedupKey::new(""), action: None, marker: None };
         return door::lines(&entry.body).map(|_| nothing()).collect();
     }
     door::records(&entry.body)

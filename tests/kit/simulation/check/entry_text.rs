@@ -64,14 +64,14 @@ fn incident_fact(fact: &Incidents) -> String {
                 page.steps.iter().map(|step| format!("{:?}", step.contact.channel)).collect();
             format!(
                 "page {} about #{} to {} by {}",
-                page.page.n,
+                page.page.n(),
                 page.number,
-                page.user.0.as_str(),
+                page.user.as_str(),
                 messages.join(", ")
             )
         }
         Incidents::PageSettled { number, page, reached, .. } => {
-            format!("#{number}: page {} reached: {reached}", page.n)
+            format!("#{number}: page {} reached: {reached}", page.n())
         }
         Incidents::NotificationNoted { number, channel, outcome, .. } => {
             format!("#{number}: {channel:?} {outcome:?}")
@@ -90,7 +90,7 @@ fn notify_fact(fact: &Notify) -> String {
         ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
     };
     match fact {
-        Notify::PagePlanned(page) => format!("page {} about #{} planned", page.page.n, page.number),
+        Notify::PagePlanned(page) => format!("page {} about #{} planned", page.page.n(), page.number),
         Notify::NotificationsClaimed { ids, deadline, .. } => {
             format!("claims notification {} until {}", list(ids), deadline.to_iso_millis())
         }
@@ -102,7 +102,7 @@ fn notify_fact(fact: &Notify) -> String {
             format!("notification {} cancelled: {reason:?}", list(ids))
         }
         Notify::NotificationAdvanced { id, .. } => format!("notification {id} is due at once"),
-        Notify::PageSettled { page, reached, .. } => format!("page {} settled, reached: {reached}", page.n),
+        Notify::PageSettled { page, reached, .. } => format!("page {} settled, reached: {reached}", page.n()),
         other => shorten(&format!("{other:?}")),
     }
 }

@@ -107,7 +107,7 @@ impl KeyChecks {
             .iter()
             .filter_map(|((key, name), attempts)| {
                 let (_, integration) = state.routing_keys.get(key)?;
-                let key = (*integration, DedupKey(name.as_str().into()));
+                let key = (*integration, DedupKey::new(name.as_str()));
                 self.resolved_trigger(&key, attempts)
                     .or_else(|| self.stale_resolve(&key, attempts))
                     .or_else(|| self.ignored_resolve(state, &key, attempts))

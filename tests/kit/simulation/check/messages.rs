@@ -176,7 +176,7 @@ impl MessageChecks {
     /// The claimed notifications that this message contains.
     fn contained_notifications(&self, claim: &Claim, message: &Message) -> Vec<NotificationId> {
         let about = |id: &&NotificationId| {
-            let number = self.paged.get(&id.page).map(|(number, _)| number);
+            let number = self.paged.get(&id.page()).map(|(number, _)| number);
             message.about.iter().any(|about| Some(&about.incident.number) == number)
         };
         claim.ids.iter().filter(about).copied().collect()

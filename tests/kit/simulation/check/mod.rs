@@ -312,7 +312,7 @@ impl Checker {
     ) {
         self.tally.messages += 1;
         trace.log(&format!("{channel:?}"), message.id, || {
-            let about: Vec<_> = message.about.iter().map(|about| about.incident.number.0).collect();
+            let about: Vec<_> = message.about.iter().map(|about| about.incident.number.get()).collect();
             format!("accepts message {} to {} about {about:?}", message.id, message.user_name)
         });
         let found = self.messages.check_accepted(process, channel, message);

@@ -60,7 +60,7 @@ fn changed_subjects(old: &State, new: &State) -> Vec<Subject> {
 /// Whether it is a past maintenance window: nobody can delete these, but a new one may take their place.
 fn is_expired(subject: Subject, state: &State, now: Timestamp) -> bool {
     let Subject::Object(Kind::Window, id) = subject else { return false };
-    state.windows.get(&MaintenanceWindowId(id)).is_some_and(|window| window.is_past(now))
+    state.windows.get(&MaintenanceWindowId::from(id)).is_some_and(|window| window.is_past(now))
 }
 
 impl Subject {
@@ -68,7 +68,7 @@ impl Subject {
         match self {
             Self::Object(kind, id) => (kind.names().singular, Some(id)),
             Self::Rules(RuleScope::Global) => (Kind::EventRule.names().plural, None),
-            Self::Rules(RuleScope::Service(id)) => (Kind::EventRule.names().plural, Some(id.0)),
+            Self::Rules(RuleScope::Service(id)) => (Kind::EventRule.names().plural, Some(id.object_id())),
             Self::Links => ("page_links", None),
         }
     }
@@ -78,7 +78,7 @@ impl Subject {
         match self {
             Self::Object(kind, id) => name(kind, id),
             Self::Rules(RuleScope::Global) => Some("global".into()),
-            Self::Rules(RuleScope::Service(id)) => name(Kind::Service, id.0),
+            Self::Rules(RuleScope::Service(id)) => name(Kind::Service, id.object_id()),
             Self::Links => Some("links to incidents' pages".into()),
         }
     }

@@ -27,11 +27,11 @@ pub(super) fn bootstrap(draft: &mut Draft, founding: &Bootstrap) -> Result<Comma
         return Err(Rejection::AlreadyFounded);
     }
     user::check_new(draft, &founding.user)?;
-    let user = UserId(founding.id_key.object_id(draft.state.objects_total));
+    let user = UserId::from(founding.id_key.object_id(draft.state.objects_total));
     draft.emit(Fact::Founded { id_key: founding.id_key, at: draft.now, fallback_user: user });
     user::create_without_methods(draft, user, &founding.user);
     let console = ContactMethod {
-        id: ContactMethodId(check::next_object_id(draft)?),
+        id: ContactMethodId::from(check::next_object_id(draft)?),
         channel: Channel::Console,
         label: "Console".into(),
         address: founding.console.clone(),
@@ -41,16 +41,16 @@ pub(super) fn bootstrap(draft: &mut Draft, founding: &Bootstrap) -> Result<Comma
         health: ContactHealth::default(),
     };
     user::add_method_with_rules(draft, user, console)?;
-    let policy = PolicyId(policy::create(draft, &first_policy(user))?);
+    let policy = PolicyId::from(policy::create(draft, &first_policy(user))?);
     let first = ServiceChange {
         name: Some(DEFAULT_NAME.into()),
         escalation_policy: Some(policy),
         ..ServiceChange::default()
     };
-    let service = ServiceId(service::create(draft, &first)?);
+    let service = ServiceId::from(service::create(draft, &first)?);
     integration::create(draft, service, &first_integration(founding))?;
     token::issue(draft, &first_token(founding, user))?;
-    Ok(CommandOutput::Object(user.0))
+    Ok(CommandOutput::Object(user.object_id()))
 }
 
 /// Both levels page the same user: a second page follows after an hour.

@@ -27,7 +27,7 @@ pub(super) fn create(draft: &mut Draft, change: &CalendarChange) -> Result<Comma
     check_change(draft, change)?;
     let object = check::next_object_id(draft)?;
     let bare = Calendar {
-        id: CalendarId(object),
+        id: CalendarId::from(object),
         name: "".into(),
         users: Vec::new(),
         absences: Vec::new(),

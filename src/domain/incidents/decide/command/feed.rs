@@ -22,7 +22,12 @@ pub(super) fn issue(draft: &mut Draft, new: &NewFeed) -> Result<CommandOutput, R
     errors.into_invalid()?;
     let object = check::next_object_id(draft)?;
     let sha256 = new.sha256.clone();
-    draft.emit(Fact::FeedIssued(Feed { id: FeedId(object), sha256, of: new.of, created_at: draft.now }));
+    draft.emit(Fact::FeedIssued(Feed {
+        id: FeedId::from(object),
+        sha256,
+        of: new.of,
+        created_at: draft.now,
+    }));
     Ok(CommandOutput::Object(object))
 }
 

@@ -34,7 +34,7 @@ pub(super) fn create(draft: &mut Draft, new: &NewHeartbeat) -> Result<CommandOut
     let object = check::next_object_id(draft)?;
     let period = new.fields.period.unwrap_or_default();
     let bare = Heartbeat {
-        id: HeartbeatId(object),
+        id: HeartbeatId::from(object),
         service,
         name: "".into(),
         key: new.key,

@@ -37,12 +37,12 @@ pub(super) fn create(draft: &mut Draft, by: Agent, new: &NewIncident) -> Result<
         "assignments and an escalation policy exclude each other: give one of them".to_owned()
     });
     if let Some(key) = &new.incident_key {
-        errors.required_text("incident_key", &key.0, KEY_MAX);
-        let open = draft.state.open_keys.get(&(new.service, key.clone()));
-        errors.unless(open.is_none(), || {
-            let open = open.map_or(0, |number| number.0);
-            format!("Open incident with matching dedup key already exists on this service: incident #{open}")
-        });
+        errors.required_text("incident_key", key.as_str(), KEY_MAX);
+        if let Some(open) = draft.state.open_keys.get(&(new.service, key.clone())) {
+            errors.add(format!(
+                "Open incident with matching dedup key already exists on this service: incident #{open}"
+            ));
+        }
     }
     check_assignees(draft, &new.assignees, &mut errors);
     errors.into_invalid()?;

@@ -34,7 +34,7 @@ pub(super) fn create(
     errors.into_invalid()?;
     let object = check::next_object_id(draft)?;
     let integration = Integration {
-        id: IntegrationId(object),
+        id: IntegrationId::from(object),
         name: new.name.clone(),
         kind: new.kind.clone(),
         routing_key: new.routing_key,

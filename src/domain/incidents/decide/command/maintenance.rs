@@ -26,7 +26,7 @@ pub(super) fn create(
     let object = check::next_object_id(draft)?;
     let now = draft.now;
     let bare = MaintenanceWindow {
-        id: MaintenanceWindowId(object),
+        id: MaintenanceWindowId::from(object),
         description: "".into(),
         services: Vec::new(),
         condition: None,
@@ -37,7 +37,7 @@ pub(super) fn create(
         created_at: now,
     };
     let mut errors = Errors::default();
-    let open = draft.state.window_ends.range((now, MaintenanceWindowId(crate::id::ObjectId::FIRST))..);
+    let open = draft.state.window_ends.range((now, MaintenanceWindowId::from(crate::id::ObjectId::FIRST))..);
     errors.unless(open.count() < WINDOWS_MAX, || {
         format!("there are {WINDOWS_MAX} maintenance windows: remove one first")
     });

@@ -174,7 +174,9 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
             let resolve = |draft: &mut Draft| incident::resolve_alerts(draft, by, *incident, alerts);
             undo::act(draft, user, ActionKind::Resolve, vec![*incident], resolve)
         }
-        Operation::CreateUser(new) => user::create(draft, new).map(|id| CommandOutput::Object(id.0)),
+        Operation::CreateUser(new) => {
+            user::create(draft, new).map(|id| CommandOutput::Object(id.object_id()))
+        }
         Operation::UpdateUser { id, change } => user::update(draft, *id, change),
         Operation::DeleteUser { id } => user::delete(draft, *id),
         Operation::CreateContactMethod { user, method } => {
@@ -205,7 +207,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::UpdatePolicy { id, change } => policy::update(draft, *id, change),
         Operation::DeletePolicy { id } => policy::delete(draft, *id),
         Operation::CreateSchedule(change) => {
-            schedule::create(draft, change).map(|id| CommandOutput::Object(id.0))
+            schedule::create(draft, change).map(|id| CommandOutput::Object(id.object_id()))
         }
         Operation::UpdateSchedule { id, change } => schedule::update(draft, *id, change),
         Operation::DeleteSchedule { id } => schedule::delete(draft, *id),
@@ -226,7 +228,9 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::CreateHeartbeat(new) => heartbeat::create(draft, new),
         Operation::UpdateHeartbeat { id, change } => heartbeat::update(draft, by, *id, change),
         Operation::DeleteHeartbeat { id } => heartbeat::delete(draft, by, *id),
-        Operation::CreateTeam(change) => team::create(draft, change).map(|id| CommandOutput::Object(id.0)),
+        Operation::CreateTeam(change) => {
+            team::create(draft, change).map(|id| CommandOutput::Object(id.object_id()))
+        }
         Operation::UpdateTeam { id, change } => team::update(draft, *id, change),
         Operation::DeleteTeam { id } => team::delete(draft, *id),
         Operation::Save { id, object } => object::save(draft, *id, object),

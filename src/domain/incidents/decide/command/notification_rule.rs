@@ -21,7 +21,7 @@ pub(super) fn create(
 ) -> Result<CommandOutput, Rejection> {
     let user = check::find::<User>(draft, user_id)?;
     let object = check::next_object_id(draft)?;
-    let rule = rule(NotificationRuleId(object), fields);
+    let rule = rule(NotificationRuleId::from(object), fields);
     let mut errors = Errors::default();
     errors.unless(user.notification_rules.len() < RULES_MAX, || {
         format!("a user has at most {RULES_MAX} notification rules: remove one first")

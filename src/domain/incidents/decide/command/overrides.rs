@@ -35,7 +35,7 @@ pub(super) fn create(draft: &mut Draft, id: ScheduleId, new: &NewOverride) -> Re
     for entry in schedule.overrides.iter().filter(|entry| entry.end <= old) {
         draft.emit(Fact::OverrideRemoved { schedule: id, id: entry.id });
     }
-    let object = OverrideId(check::next_object_id(draft)?);
+    let object = OverrideId::from(check::next_object_id(draft)?);
     // In whole seconds, as responses show it, so that a schedule read from this start shows nobody else first.
     let start = start.max(now.whole_second());
     let entry = Override { id: object, user, start, end, created_at: now };

@@ -30,7 +30,7 @@ pub(super) fn create(draft: &mut Draft, change: &PolicyChange) -> Result<ObjectI
     check_change(draft, None, change)?;
     let object = check::next_object_id(draft)?;
     let bare = EscalationPolicy {
-        id: PolicyId(object),
+        id: PolicyId::from(object),
         name: "".into(),
         description: None,
         num_loops: 0,
@@ -41,7 +41,7 @@ pub(super) fn create(draft: &mut Draft, change: &PolicyChange) -> Result<ObjectI
     // The policy itself takes the first id.
     let policy = apply_change(draft, bare, change, 1);
     draft.emit(Fact::PolicyCreated(Box::new(policy)));
-    team::set_owners(draft, TeamAsset::Policy(PolicyId(object)), change.teams.as_deref());
+    team::set_owners(draft, TeamAsset::Policy(PolicyId::from(object)), change.teams.as_deref());
     Ok(object)
 }
 
@@ -85,7 +85,7 @@ fn levels(
     taken: usize,
 ) -> Vec<EscalationRule> {
     let mut known: BTreeSet<_> = old.iter().map(|rule| rule.id).collect();
-    let mut fresh = draft.next_object_ids().skip(taken).map(EscalationRuleId);
+    let mut fresh = draft.next_object_ids().skip(taken).map(EscalationRuleId::from);
     let level = |EscalationRuleFields { id, delay, targets, strategy, channels }| {
         let id = id.filter(|id| known.remove(id)).or_else(|| fresh.next())?;
         Some(EscalationRule { id, delay, targets, strategy, channels })

@@ -37,7 +37,7 @@ pub(super) fn create(draft: &mut Draft, change: &ScheduleChange) -> Result<Sched
     });
     errors.room::<Schedule>(draft, SCHEDULES_MAX);
     errors.into_invalid()?;
-    let id = ScheduleId(check::next_object_id(draft)?);
+    let id = ScheduleId::from(check::next_object_id(draft)?);
     let bare = Schedule {
         id,
         name: "".into(),
@@ -76,7 +76,7 @@ fn apply_change(draft: &Draft, mut schedule: Schedule, change: &ScheduleChange, 
     schedule.description = description.unwrap_or(schedule.description);
     schedule.time_zone = time_zone.unwrap_or(schedule.time_zone);
     if let Some(layers) = layers {
-        let fresh = draft.next_object_ids().skip(taken).map(LayerId);
+        let fresh = draft.next_object_ids().skip(taken).map(LayerId::from);
         schedule.layers = ScheduleChange::merge_layers(&schedule.layers, layers, fresh, draft.now);
     }
     schedule

@@ -28,13 +28,14 @@ pub(super) fn renew_user_keys(draft: &mut Draft, keys: &[ResealedKey]) -> Result
             let new = User { key: key.after.clone(), ..(**user).clone() };
             draft.emit(Fact::UserUpdated(Box::new(new)));
         }
-        let subscriber = draft.state.subscriber(key.user.0).filter(|it| it.endpoint().key == key.before);
+        let subscriber =
+            draft.state.subscriber(key.user.object_id()).filter(|it| it.endpoint().key == key.before);
         let renewed = subscriber
             .map(|it| it.with_endpoint(Endpoint { key: key.after.clone(), ..it.endpoint().clone() }));
         if let Some(subscriber) = renewed {
             draft.emit(Fact::ObjectSaved(subscriber));
         }
-        if let Some((service, old)) = draft.state.integration(IntegrationId(key.user.0))
+        if let Some((service, old)) = draft.state.integration(IntegrationId::from(key.user.object_id()))
             && let Some(secret) = old.secret.clone().filter(|it| it.key == key.before)
         {
             let secret = Some(SigningSecret { key: key.after.clone(), ..secret });

@@ -37,7 +37,7 @@ pub(super) fn create(draft: &mut Draft, change: &ServiceChange) -> Result<Object
     check_change(draft, None, change)?;
     let object = check::next_object_id(draft)?;
     let bare = Service {
-        id: ServiceId(object),
+        id: ServiceId::from(object),
         name,
         description: None,
         disabled: false,

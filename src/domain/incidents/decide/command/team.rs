@@ -41,7 +41,7 @@ pub(super) fn create(draft: &mut Draft, change: &TeamChange) -> Result<TeamId, R
 
 fn new_team(draft: &Draft) -> Result<Team, Rejection> {
     Ok(Team {
-        id: TeamId(check::next_object_id(draft)?),
+        id: TeamId::from(check::next_object_id(draft)?),
         name: "".into(),
         description: None,
         members: Vec::new(),
@@ -90,8 +90,8 @@ pub(super) fn check_owners(draft: &Draft, teams: Option<&[TeamId]>, errors: &mut
 pub(super) fn set_owners(draft: &mut Draft, it: TeamAsset, teams: Option<&[TeamId]>) {
     let Some(teams) = teams else { return };
     let object = match it {
-        TeamAsset::Policy(id) => id.0,
-        TeamAsset::Schedule(id) => id.0,
+        TeamAsset::Policy(id) => id.object_id(),
+        TeamAsset::Schedule(id) => id.object_id(),
     };
     let having: BTreeSet<TeamId> = draft.state.teams.referrers(object).map(|team| team.id).collect();
     let wanted: BTreeSet<TeamId> = teams.iter().copied().collect();

@@ -24,7 +24,7 @@ pub(super) fn issue(draft: &mut Draft, new: &NewToken) -> Result<CommandOutput, 
     errors.into_invalid()?;
     let object = check::next_object_id(draft)?;
     draft.emit(Fact::TokenIssued(Token {
-        id: TokenId(object),
+        id: TokenId::from(object),
         sha256: new.sha256.clone(),
         user: new.user,
         scope: new.scope,

@@ -19,7 +19,7 @@ pub(super) fn create(
 ) -> Result<CommandOutput, Rejection> {
     let before = draft.savepoint();
     let entry = overrides::create(draft, schedule, new)?;
-    let id = entry.id.0;
+    let id = entry.id.object_id();
     let cover = OverrideChange { schedule, entry, left: None, under: Vec::new(), over: Vec::new() };
     record(draft, &before, by, ActionKind::CreateOverride, cover);
     Ok(CommandOutput::Object(id))
@@ -129,7 +129,7 @@ fn restore(draft: &mut Draft, schedule: &Schedule, cover: &OverrideChange) -> Re
             Ok(entry.clone())
         }
         left => {
-            let own = if left.is_some() { OverrideId(check::next_object_id(draft)?) } else { entry.id };
+            let own = if left.is_some() { OverrideId::from(check::next_object_id(draft)?) } else { entry.id };
             let entry = Override { id: own, start, ..entry.clone() };
             let place = restored_index(schedule, cover);
             draft.emit(Fact::OverrideRestored {

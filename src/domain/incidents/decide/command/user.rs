@@ -19,10 +19,10 @@ const DEFAULT_COLOR: &str = "purple";
 
 pub(super) fn create(draft: &mut Draft, new: &NewUser) -> Result<UserId, Rejection> {
     check_new(draft, new)?;
-    let id = UserId(check::next_object_id(draft)?);
+    let id = UserId::from(check::next_object_id(draft)?);
     create_without_methods(draft, id, new);
     let method = ContactMethod {
-        id: ContactMethodId(check::next_object_id(draft)?),
+        id: ContactMethodId::from(check::next_object_id(draft)?),
         channel: Channel::Email,
         label: "Default".into(),
         address: new.email.clone(),
@@ -66,7 +66,7 @@ pub(super) fn add_method_with_rules(
     let contact_method = method.id;
     draft.emit(Fact::ContactMethodSet { user, method: Box::new(method) });
     for urgency in [Urgency::High, Urgency::Low] {
-        let id = NotificationRuleId(check::next_object_id(draft)?);
+        let id = NotificationRuleId::from(check::next_object_id(draft)?);
         let rule =
             NotificationRule { id, on: Occasion::Page, urgency, delay: Duration::ZERO, contact_method };
         draft.emit(Fact::NotificationRuleSet { user, rule });
@@ -162,7 +162,7 @@ pub(super) fn create_method(
     let user = check::find::<User>(draft, user_id)?;
     let id: ObjectId = check::next_object_id(draft)?;
     let method = ContactMethod {
-        id: ContactMethodId(id),
+        id: ContactMethodId::from(id),
         channel: new.channel,
         label: new.label.clone(),
         address: new.address.clone(),

@@ -117,14 +117,14 @@ impl World {
                 let n = user * 1_000 + self.pages.len() as u64;
                 self.pages.push(n);
                 let mut paged = paged(n, self.now, &steps, &spare);
-                paged.page.epoch = self.epoch;
+                paged.page = PageId::new(self.epoch, n);
                 (paged.urgency, paged.purpose) = why;
                 Input::Incidents(Said::UserPaged(Box::new(paged)))
             }
             Op::Acknowledge(index) => Input::Incidents(acknowledged(page(index, &self.pages)?, self.now)),
             Op::Resolve(index) => Input::Incidents(resolved(page(index, &self.pages)?, self.now)),
             Op::Assign(index, to) => {
-                let number = IncidentNumber(page(index, &self.pages)?);
+                let number = IncidentNumber::new(page(index, &self.pages)?);
                 let (by, users) = (Agent::Account, vec![user(to)]);
                 Input::Incidents(Said::IncidentAssigned { number, by, users, at: self.now })
             }
@@ -200,7 +200,7 @@ impl World {
             Fact::PagePlanned(paged) => {
                 self.ranks.insert(paged.page, Rank::of(paged.purpose, paged.urgency));
                 for (n, step) in (0..).zip(&paged.steps) {
-                    self.planned(NotificationId { page: paged.page, n }, &step.contact, step.due);
+                    self.planned(NotificationId::new(paged.page, n), &step.contact, step.due);
                 }
             }
             Fact::NotificationPlanned { id, due, contact, may_repeat } => {
@@ -238,7 +238,7 @@ impl World {
             }
             Fact::NotificationEnded { id, outcome, number, user, .. } => {
                 if let NotifyOutcome::Sent { receipt } = outcome {
-                    self.sent.entry(id.page).or_default().insert(Arc::clone(receipt));
+                    self.sent.entry(id.page()).or_default().insert(Arc::clone(receipt));
                     self.receipts.push((*number, *user, Arc::clone(receipt)));
                 }
                 self.end(*id);
@@ -265,7 +265,7 @@ impl World {
 
     /// No message without an urgent notification goes while one is due that nothing urgent holds back.
     fn check_order(&mut self, ids: &[NotificationId], channel: Channel) {
-        let is_urgent = |id: &NotificationId| self.ranks[&id.page] == Rank::Urgent;
+        let is_urgent = |id: &NotificationId| self.ranks[&id.page()] == Rank::Urgent;
         if ids.iter().any(is_urgent) {
             self.urgent_at.insert(self.contacts[&ids[0]], self.now);
             return;

@@ -199,7 +199,7 @@ fn what_is_not_needed_is_cancelled() {
         ],
     );
     let assigned = |to| {
-        let (number, by, users) = (IncidentNumber(1), Agent::Account, vec![user(to)]);
+        let (number, by, users) = (IncidentNumber::new(1), Agent::Account, vec![user(to)]);
         In::Said(Said::IncidentAssigned { number, by, users, at: at(1.0) })
     };
     check(

@@ -9,7 +9,7 @@ use super::super::{check, schedule};
 use super::user_id;
 use crate::command::Rejection;
 use crate::desired::{DesiredLayer, DesiredSchedule};
-use crate::id::{LayerId, ScheduleId};
+use crate::id::LayerId;
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::schedule::changes::{LayerFields, ScheduleChange};
@@ -88,7 +88,7 @@ fn update(draft: &mut Draft, old: &Arc<Schedule>, change: ScheduleChange) -> Res
     for layer in layers.iter_mut().filter(|it| it.end.is_none_or(|end| end > now)) {
         layer.end = Some(now);
     }
-    let mut fresh = draft.next_object_ids().map(LayerId);
+    let mut fresh = draft.next_object_ids().map(LayerId::from);
     for it in fields {
         let known = it.id.and_then(|id| old.layer(id));
         let Some(id) = known.map(|known| known.id).or_else(|| fresh.next()) else { continue };
@@ -97,7 +97,7 @@ fn update(draft: &mut Draft, old: &Arc<Schedule>, change: ScheduleChange) -> Res
     }
     layers.retain(|it| it.end.is_none_or(|end| end > it.start && end > now.minus(schedule::ENDED_KEPT_FOR)));
     let new = Schedule {
-        id: ScheduleId(old.id.0),
+        id: old.id,
         name: change.name.unwrap_or_else(|| old.name.clone()),
         description: change.description.unwrap_or_else(|| old.description.clone()),
         time_zone: change.time_zone.unwrap_or_else(|| old.time_zone.clone()),

@@ -23,7 +23,7 @@ pub(super) fn apply(draft: &mut Draft, wanted: &DesiredService) -> Result<(), Re
     };
     let id = match known {
         Some(id) => service::update(draft, id, &change).map(|_| id)?,
-        None => ServiceId(service::create(draft, &change)?),
+        None => ServiceId::from(service::create(draft, &change)?),
     };
     let mut taken = Vec::new();
     for (index, it) in wanted.integrations.iter().flatten().enumerate() {
@@ -64,7 +64,7 @@ fn apply_integration(
         integration::update(draft, id, known, Some(&wanted.name), &wanted.setup)?;
         return Ok(known);
     }
-    let made = IntegrationId(check::next_object_id(draft)?);
+    let made = IntegrationId::from(check::next_object_id(draft)?);
     let new = NewIntegration {
         name: wanted.name.clone(),
         kind: wanted.kind.clone(),

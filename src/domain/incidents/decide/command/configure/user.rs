@@ -64,7 +64,7 @@ fn create(draft: &mut Draft, wanted: &DesiredUser) -> Result<UserId, Rejection> 
         return user::create(draft, &new);
     }
     user::check_new(draft, &new)?;
-    let id = UserId(check::next_object_id(draft)?);
+    let id = UserId::from(check::next_object_id(draft)?);
     user::create_without_methods(draft, id, &new);
     Ok(id)
 }

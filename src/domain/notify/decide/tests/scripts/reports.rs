@@ -8,7 +8,7 @@ fn sent_as(ids: &'static str, receipt: &str) -> In {
 
 /// A report about the incident and the user of this page.
 fn undelivered(n: u64, receipt: &str) -> In {
-    let (number, user, receipt) = (IncidentNumber(n), user(n / 1_000), Arc::from(receipt));
+    let (number, user, receipt) = (IncidentNumber::new(n), user(n / 1_000), Arc::from(receipt));
     In::Said(Said::DeliveryFailed { number, user, receipt, at: at(0.0) })
 }
 
