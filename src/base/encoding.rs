@@ -204,6 +204,12 @@ fn decode_mixed(bytes: &[u8]) -> String {
     text
 }
 
+/// The text in double quotes, with backslashes before quotes and backslashes, and escapes for what cannot be printed.
+pub fn quoted(text: &str) -> String {
+    let escaped = |c: char| if c == '\'' { c.to_string() } else { c.escape_debug().to_string() };
+    format!("\"{}\"", text.chars().map(escaped).collect::<String>())
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]

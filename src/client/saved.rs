@@ -7,6 +7,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use pd_base::encoding::quoted;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use sha2::{Digest as _, Sha256};
@@ -79,6 +80,21 @@ impl SavedResponses {
     }
 }
 
+/// Names an answer in the file, so the spelling never changes.
 fn key(request: &Request) -> String {
-    format!("{} {:?}", request.path, request.query)
+    let pair = |(name, value): &(String, String)| format!("({}, {})", quoted(name), quoted(value));
+    format!("{} [{}]", request.path, request.query.iter().map(pair).collect::<Vec<_>>().join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_of_answers_never_change() {
+        let mut request = Request::get("/users");
+        assert_eq!(key(&request), "/users []");
+        request.query = vec![("include[]".into(), "teams".into()), ("offset".into(), "100".into())];
+        assert_eq!(key(&request), r#"/users [("include[]", "teams"), ("offset", "100")]"#);
+    }
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use axum::extract::{ConnectInfo, Form, FromRequest as _, Path, Request, State as Extract};
 use axum::response::{Html, IntoResponse as _, Response};
 use http::{HeaderMap, HeaderName, StatusCode, header};
+use pd_base::encoding::quoted;
 use pd_domain::answer::{Choice, SNOOZE_DEFAULT};
 use serde::Deserialize;
 
@@ -125,7 +126,8 @@ pub(crate) async fn act(
         let again = Notice { button: Some((label, pressed.fields())), ..Notice::new("Not done yet", text) };
         return notice(StatusCode::OK, &again);
     }
-    let id = pressed.form.as_ref().map(|form| format!("{}:{form}:{choice:?}", answerer.contact_method));
+    let id =
+        pressed.form.as_ref().map(|form| format!("{}:{form}:{}", answerer.contact_method, key_part(&choice)));
     match answerer.choose(&api.deps, &choice, id.as_deref()).await {
         Ok(()) => done(&token),
         Err(ChoiceError::Rejected(reason)) => {
@@ -215,6 +217,21 @@ fn failed(reason: &str) -> Response {
     (StatusCode::INTERNAL_SERVER_ERROR, HEADERS, Html("The page cannot be shown.")).into_response()
 }
 
+/// A choice in the key by which a second press is recognised. Keys are stored, so the spelling never changes.
+fn key_part(choice: &Choice) -> String {
+    match choice {
+        Choice::Acknowledge => "Acknowledge".to_owned(),
+        Choice::Resolve => "Resolve".to_owned(),
+        Choice::Escalate => "Escalate".to_owned(),
+        Choice::Join => "Join".to_owned(),
+        Choice::Decline => "Decline".to_owned(),
+        Choice::Rate(is_worth_it) => format!("Rate({is_worth_it})"),
+        Choice::Snooze(Duration::ZERO) => "Snooze(0ns)".to_owned(),
+        Choice::Snooze(time) => format!("Snooze({}s)", time.as_secs()),
+        Choice::Note(text) => format!("Note({})", quoted(text)),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -239,6 +256,23 @@ mod tests {
             let text = Some("on my way".to_owned());
             let pressed = Pressed { choice: choice.to_owned(), minutes: None, text, form: None, sure: None };
             assert!(pressed.choice().is_some(), "{choice}");
+        }
+    }
+
+    #[test]
+    fn keys_of_choices_never_change() {
+        for (choice, part) in [
+            (Choice::Acknowledge, "Acknowledge"),
+            (Choice::Resolve, "Resolve"),
+            (Choice::Escalate, "Escalate"),
+            (Choice::Join, "Join"),
+            (Choice::Decline, "Decline"),
+            (Choice::Rate(false), "Rate(false)"),
+            (Choice::Snooze(Duration::ZERO), "Snooze(0ns)"),
+            (Choice::Snooze(SNOOZE_DEFAULT), "Snooze(3600s)"),
+            (Choice::Note("it's \"Å\"\r\n\\".to_owned()), r#"Note("it's \"Å\"\r\n\\")"#),
+        ] {
+            assert_eq!(key_part(&choice), part);
         }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
-use pd_domain::event::DedupKey;
+use pd_domain::event::{DedupKey, EventAction};
 use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
 use pd_wire::event::EventResponse;
@@ -253,8 +253,13 @@ pub(super) fn invalid(error: EventError) -> RejectReason {
 fn event_id(sent_as: &str, routing_key: Option<RoutingKey>, parsed: &ParsedEvent) -> Uuid {
     let key = routing_key.map(|key| key.to_string()).unwrap_or_default();
     let dedup_key = parsed.dedup_key.as_ref().map(ToString::to_string).unwrap_or_default();
-    let whole = format!("{key}\n{:?}\n{}\n{sent_as}\n{dedup_key}", parsed.action, sent_as.len());
-    hashed_id(&whole)
+    // Stored ids are hashes of these words: another spelling would make a retry a new event.
+    let action = match parsed.action {
+        EventAction::Trigger => "Trigger",
+        EventAction::Acknowledge => "Acknowledge",
+        EventAction::Resolve => "Resolve",
+    };
+    hashed_id(&format!("{key}\n{action}\n{}\n{sent_as}\n{dedup_key}", sent_as.len()))
 }
 
 pub(super) fn hashed_id(whole: &str) -> Uuid {
@@ -298,6 +303,22 @@ mod tests {
             ("one\n", "trigger", "k"),
         ] {
             assert_ne!(first, known(sent_as, &body(action, key)), "{sent_as} {action} {key}");
+        }
+    }
+
+    #[test]
+    fn ids_of_events_never_change() {
+        let key = "0123456789abcdef0123456789abcdef".parse().ok();
+        for (action, id) in [
+            ("trigger", "c1736235-d45b-8ade-8ee7-d8aeb04cd9ec"),
+            ("acknowledge", "ca0916cc-e405-8725-b598-676a880cf60b"),
+            ("resolve", "917e3ba8-be66-8a76-9433-05c63f02d903"),
+        ] {
+            let body = format!(
+                r#"{{"event_action":"{action}","dedup_key":"k","payload":{{"summary":"s","source":"h","severity":"info"}}}}"#
+            );
+            let (parsed, _) = door::read(body.as_bytes(), None, true).expect("it is an event");
+            assert_eq!(event_id("one", key, &parsed).to_string(), id, "{action}");
         }
     }
 
