@@ -66,12 +66,16 @@ fn explain(wrong: &CertificateError, host: &str) -> CertificateProblem {
         CertificateError::NotValidYet => ("its certificate is not valid yet".to_owned(), clock()),
         CertificateError::Revoked => ("its certificate was revoked".to_owned(), renew()),
         // The default of `openssl req -x509`.
-        CertificateError::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => (
-            "its certificate is the self-signed one of an authority, which no server may use".to_owned(),
-            format!(
-                "create a new one with `-addext basicConstraints=critical,CA:FALSE` and {named}, and {trust}"
-            ),
-        ),
+        CertificateError::Other(other)
+            if other.0.downcast_ref() == Some(&webpki::Error::CaUsedAsEndEntity) =>
+        {
+            (
+                "its certificate is the self-signed one of an authority, which no server may use".to_owned(),
+                format!(
+                    "create a new one with `-addext basicConstraints=critical,CA:FALSE` and {named}, and {trust}"
+                ),
+            )
+        }
         other => (
             format!("its certificate is not accepted: {other}"),
             "`openssl s_client -connect HOST:PORT` shows it".to_owned(),

@@ -15,7 +15,7 @@ use url::Url;
 
 use super::error::Error;
 use super::pd_only;
-use super::response::{connection_error, read_body, retry_after, root_cause};
+use super::response::{BodyError, connection_error, read_body, retry_after, root_cause};
 use super::saved::SavedResponses;
 use super::target::{ServerKind, Target};
 
@@ -361,8 +361,8 @@ impl Client {
         let status = response.status();
         let retry_after = retry_after(&response);
         let body = read_body(response).await.map_err(|error| match error {
-            Some(error) => unreachable(&error),
-            None => Failure {
+            BodyError::Connection(error) => unreachable(&error),
+            BodyError::TooLarge => Failure {
                 retry: false,
                 error: Error::InvalidResponse {
                     url: shown.clone(),

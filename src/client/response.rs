@@ -24,12 +24,17 @@ pub(super) fn retry_after(response: &reqwest::Response) -> Option<Duration> {
         .map(Duration::from_secs)
 }
 
-/// Reads the body; the error is `None` if it is too large.
-pub(super) async fn read_body(mut response: reqwest::Response) -> Result<Vec<u8>, Option<reqwest::Error>> {
+#[derive(Debug)]
+pub(super) enum BodyError {
+    Connection(reqwest::Error),
+    TooLarge,
+}
+
+pub(super) async fn read_body(mut response: reqwest::Response) -> Result<Vec<u8>, BodyError> {
     let mut body = Vec::new();
-    while let Some(chunk) = response.chunk().await.map_err(Some)? {
+    while let Some(chunk) = response.chunk().await.map_err(BodyError::Connection)? {
         if body.len() + chunk.len() > RESPONSE_MAX {
-            return Err(None);
+            return Err(BodyError::TooLarge);
         }
         body.extend_from_slice(&chunk);
     }

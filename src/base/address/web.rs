@@ -8,7 +8,6 @@ use super::{AddressError, strip, to_usual_width};
 
 const KIND: &str = "a URL";
 const HINT: &str = "give one such as https://example.com/hook";
-const WHICH: &str = "it does not say whether it is http or https";
 /// Names in internal networks, where both schemes are usual.
 const INTERNAL_NAMES: [&str; 7] = ["local", "localhost", "internal", "lan", "home", "corp", "test"];
 
@@ -28,14 +27,13 @@ pub fn url(text: &str) -> Result<String, AddressError> {
     let typed = match scheme(&typed) {
         Some("http" | "https") => Cow::Borrowed(&*typed),
         Some(other) => return Err(refused(&format!("it begins with {other}, not http or https"), HINT)),
-        None => Cow::Owned(with_scheme(&typed).map_err(|cause| {
-            let host = typed.trim_start_matches('/');
-            let cure = if cause == WHICH {
-                format!("write http://{host} or https://{host}")
-            } else {
-                HINT.to_owned()
-            };
-            refused(&cause, &cure)
+        None => Cow::Owned(with_scheme(&typed).map_err(|error| match error {
+            SchemeError::Ambiguous => {
+                let host = typed.trim_start_matches('/');
+                let cure = format!("write http://{host} or https://{host}");
+                refused("it does not say whether it is http or https", &cure)
+            }
+            SchemeError::NoUrl(cause) => refused(&cause, HINT),
         })?),
     };
     let url = Url::parse(&typed).map_err(|error| match typed.contains(char::is_whitespace) {
@@ -58,26 +56,36 @@ fn scheme(text: &str) -> Option<&str> {
     known.or(Some(scheme).filter(|_| named && !port))
 }
 
+/// Why no scheme can be added to a text.
+enum SchemeError {
+    /// Both http and https are usual there.
+    Ambiguous,
+    NoUrl(String),
+}
+
 /// With `https://`, or `http://` if its port says so.
-fn with_scheme(text: &str) -> Result<String, String> {
+fn with_scheme(text: &str) -> Result<String, SchemeError> {
     let rest = text.trim_start_matches('/');
-    let url = Url::parse(&format!("https://{rest}")).map_err(|error| error.to_string())?;
+    let url =
+        Url::parse(&format!("https://{rest}")).map_err(|error| SchemeError::NoUrl(error.to_string()))?;
     if !url.username().is_empty() {
-        return Err("it looks like an e-mail address".to_owned());
+        return Err(SchemeError::NoUrl("it looks like an e-mail address".to_owned()));
     }
     let public = match url.host() {
         Some(Host::Domain(name)) => {
             let last = name.trim_end_matches('.').rsplit_once('.').map(|(_, last)| last);
             last.is_some_and(|last| !INTERNAL_NAMES.contains(&last))
         }
-        _ => return Err(WHICH.to_owned()),
+        _ => return Err(SchemeError::Ambiguous),
     };
     // The library leaves out the port that belongs to the scheme.
     match url.port() {
         Some(80) => Ok(format!("http://{rest}")),
         None if public => Ok(format!("https://{rest}")),
-        None if !rest.contains(['.', ':', '/']) && rest != "localhost" => Err("it has no host".to_owned()),
-        _ => Err(WHICH.to_owned()),
+        None if !rest.contains(['.', ':', '/']) && rest != "localhost" => {
+            Err(SchemeError::NoUrl("it has no host".to_owned()))
+        }
+        _ => Err(SchemeError::Ambiguous),
     }
 }
 
