@@ -8,8 +8,7 @@ use axum::extract::State as Extract;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode, Uri, header};
 use pd_domain::access::Access::Observe;
-use pd_domain::id::IncidentNumber;
-use pd_pipeline::keyring::links::LinkGrant;
+use pd_pipeline::keyring::links::{LinkGrant, LinkTarget};
 use pd_wire::rest::contact_card::ContactCard;
 
 use crate::rest::auth::authenticate;
@@ -20,8 +19,6 @@ use crate::rest::query::Query;
 use crate::rest::reply;
 use crate::routes::Routes;
 
-/// Links to incidents are signed for their number; this one is for none.
-const SIGNED_AS: IncidentNumber = IncidentNumber::new(0);
 /// Longer lines are folded.
 const LINE_BYTES_MAX: usize = 75;
 
@@ -33,7 +30,7 @@ pub(crate) fn routes() -> Routes {
 async fn card(cx: RequestContext) -> Reply {
     let deps = cx.deps();
     let grant = LinkGrant::new(deps.clock.now(), cx.state.links_revoked_at, false);
-    let signature = deps.keyring.sign_link(SIGNED_AS, &grant);
+    let signature = deps.keyring.sign_link(LinkTarget::ContactCard, &grant);
     let senders = senders(deps.settings.senders.values().flatten());
     reply::one(ContactCard {
         url: cx.links.html(format!("contact_card.vcf?s={signature}")),
@@ -46,7 +43,8 @@ async fn card(cx: RequestContext) -> Reply {
 pub(crate) async fn file(Extract(api): Extract<Arc<Api>>, uri: Uri, headers: HeaderMap) -> Response {
     let (deps, query) = (&api.deps, Query::parse(uri.query().unwrap_or("")));
     let (state, now) = (Arc::clone(&deps.incidents.borrow()), deps.clock.now());
-    let grant = query.get("s").and_then(|signature| deps.keyring.read_link(SIGNED_AS, signature));
+    let grant =
+        query.get("s").and_then(|signature| deps.keyring.read_link(LinkTarget::ContactCard, signature));
     let is_valid = |grant: &LinkGrant| {
         !grant.is_revoked(state.links_revoked_at) && grant.ends_at.is_some_and(|at| now < at)
     };

@@ -8,13 +8,14 @@ use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
 use pd_base::mutants::{self, Mutant};
-use pd_domain::service::RoutingKey;
 use pd_store::journal::{JournalName, Seq};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use uuid::Uuid;
 
 use super::LatestState;
-use crate::overload::{Backlog, Bound, Limit, LoadSignals, Pressure, QuotaExceeded, SenderQuota, Throughput};
+use crate::overload::{
+    Backlog, Bound, Limit, LoadSignals, Pressure, QuotaExceeded, SenderId, SenderQuota, Throughput,
+};
 
 /// Limits of what waits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -139,7 +140,7 @@ impl std::fmt::Debug for Admission {
 #[derive(Debug)]
 pub struct QueuePermit {
     gate: Arc<Mutex<AdmissionState>>,
-    sender: Option<RoutingKey>,
+    sender: Option<SenderId>,
     bytes: usize,
 }
 
@@ -181,7 +182,7 @@ impl Admission {
 
     /// Permission to read a body of this size; `None` if there is no memory left for it, or if its event would be
     /// refused anyway.
-    pub fn permit_body(&self, sender: Option<RoutingKey>, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    pub fn permit_body(&self, sender: Option<SenderId>, bytes: usize) -> Option<OwnedSemaphorePermit> {
         if !self.may_wait(sender, bytes) {
             return None;
         }
@@ -224,12 +225,12 @@ impl Admission {
     }
 
     /// Whether an input of this sender may wait. `false` counts as a refusal.
-    pub fn may_wait(&self, sender: Option<RoutingKey>, bytes: usize) -> bool {
+    pub fn may_wait(&self, sender: Option<SenderId>, bytes: usize) -> bool {
         self.gate().check(sender, bytes, self.clock.monotonic())
     }
 
     /// Admits an input of this size; `None` if there is no room for this sender.
-    pub fn enter(&self, sender: Option<RoutingKey>, bytes: usize) -> Option<QueuePermit> {
+    pub fn enter(&self, sender: Option<SenderId>, bytes: usize) -> Option<QueuePermit> {
         let mut gate = self.gate();
         if !gate.check(sender, bytes, self.clock.monotonic()) {
             return None;
@@ -296,7 +297,7 @@ impl Admission {
     }
 
     /// Called by the writer when an entry with inputs of these senders is in this door's journal of events.
-    pub(super) fn stored(&self, door: Uuid, seq: Seq, senders: impl Iterator<Item = Option<RoutingKey>>) {
+    pub(super) fn stored(&self, door: Uuid, seq: Seq, senders: impl Iterator<Item = Option<SenderId>>) {
         if self.stages.is_none() {
             return;
         }
@@ -342,7 +343,7 @@ impl AdmissionState {
         }
     }
 
-    fn check(&mut self, sender: Option<RoutingKey>, bytes: usize, now: Duration) -> bool {
+    fn check(&mut self, sender: Option<SenderId>, bytes: usize, now: Duration) -> bool {
         let backlog = self.backlog.as_mut().filter(|_| !mutants::is(Mutant::BacklogWithoutBound));
         let backlog = backlog.map_or(Ok(()), |(_, backlog)| backlog.check(now, sender));
         let checked = backlog.and_then(|()| self.quota.check(self.limit.bound(), sender, bytes));
@@ -369,11 +370,12 @@ fn lock(gate: &Mutex<AdmissionState>) -> MutexGuard<'_, AdmissionState> {
 #[cfg(test)]
 mod tests {
     use pd_base::clock::SystemClock;
+    use pd_domain::service::RoutingKey;
 
     use super::*;
 
-    fn key(n: u8) -> Option<RoutingKey> {
-        Some(RoutingKey::from_random([n; 16]))
+    fn key(n: u8) -> Option<SenderId> {
+        Some(SenderId::Known(RoutingKey::from_random([n; 16])))
     }
 
     #[test]

@@ -15,6 +15,7 @@ use uuid::Uuid;
 use super::arrivals::{Arrivals, Origin, Stored, VIA_EVENTS};
 use super::{Admission, Deps, IngestError, Limits, Writer, Written};
 use crate::door::{self, EventError, Head, ParsedEvent};
+use crate::overload::SenderId;
 
 #[derive(Clone)]
 pub struct EventIntake {
@@ -176,7 +177,7 @@ impl EventIntake {
     /// Stores an event or a ping.
     pub(super) async fn store(
         &self,
-        sender: Option<RoutingKey>,
+        sender: Option<SenderId>,
         head: &Head,
         body: &[u8],
     ) -> Result<Written, IngestError> {
@@ -186,20 +187,20 @@ impl EventIntake {
     }
 
     /// Stores an event again under a new id. A failure is of no concern to its sender.
-    async fn store_duplicate(&self, sender: Option<RoutingKey>, head: &Head, body: &Bytes) {
+    async fn store_duplicate(&self, sender: Option<SenderId>, head: &Head, body: &Bytes) {
         let head = Head { id: self.deps.ids.uuid(head.at), ..head.clone() };
         if let Err(reason) = self.store(sender, &head, body).await {
             tracing::debug!(%reason, "an event was not stored a second time");
         }
     }
 
-    /// The sender for whom an event with this key counts. All unknown keys count as one, since there is no end of them.
-    pub(super) fn sender(&self, key: RoutingKey) -> RoutingKey {
+    /// The sender for whom an event with this key counts.
+    pub(super) fn sender(&self, key: RoutingKey) -> SenderId {
         let state = self.deps.state.borrow();
         if state.routing_keys.contains_key(&key) || state.heartbeat_keys.contains_key(&key) {
-            key
+            SenderId::Known(key)
         } else {
-            RoutingKey::from_random([0; 16])
+            SenderId::Unknown
         }
     }
 

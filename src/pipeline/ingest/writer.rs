@@ -7,14 +7,13 @@ use bytes::Bytes;
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::mutants::{self, Mutant};
-use pd_domain::service::RoutingKey;
 use pd_store::journal::{AppendResult, Entry, Error, FailureKind, JournalName, Seq};
 use tokio::sync::{mpsc, oneshot};
 use uuid::Uuid;
 
 use super::{Admission, Deps, IngestError, registration};
 use crate::door;
-use crate::overload::{RetryBudget, Ticket};
+use crate::overload::{RetryBudget, SenderId, Ticket};
 use crate::stage::WakeReason;
 
 /// Target size of a batch. An input is never split; the largest fills an entry.
@@ -42,7 +41,7 @@ pub struct Written {
 }
 
 struct Input {
-    sender: Option<RoutingKey>,
+    sender: Option<SenderId>,
     /// Number of events in `record`.
     count: u32,
     record: Vec<u8>,
@@ -121,7 +120,7 @@ impl Writer {
     /// `patience`, or when the caller drops this future. The error says whether it may be stored nevertheless.
     pub async fn write(
         &self,
-        sender: Option<RoutingKey>,
+        sender: Option<SenderId>,
         record: Vec<u8>,
         patience: Duration,
     ) -> Result<Written, IngestError> {
@@ -131,7 +130,7 @@ impl Writer {
     /// As [`Self::write`], for `count` events that are stored together or not at all. Returns the place of the first.
     pub(super) async fn write_all(
         &self,
-        sender: Option<RoutingKey>,
+        sender: Option<SenderId>,
         record: Vec<u8>,
         count: u32,
         patience: Duration,

@@ -1,4 +1,4 @@
-//! Signs links to incidents' pages. A link is a permission, so it contains its own expiry.
+//! Signs links to incidents' pages and to the contact card. A link is a permission, so it contains its own expiry.
 
 use std::time::Duration;
 
@@ -66,20 +66,34 @@ impl LinkGrant {
 
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 
+/// What a link opens.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum LinkTarget {
+    Incident(IncidentNumber),
+    ContactCard,
+}
+
+impl From<IncidentNumber> for LinkTarget {
+    fn from(number: IncidentNumber) -> Self {
+        Self::Incident(number)
+    }
+}
+
 impl Keyring {
-    /// The signed part of a link to an incident's page.
-    pub fn sign_link(&self, number: IncidentNumber, pass: &LinkGrant) -> String {
+    /// The signed part of a link.
+    pub fn sign_link(&self, target: impl Into<LinkTarget>, pass: &LinkGrant) -> String {
         let told = pass.encode().unwrap_or_default();
-        let signature = signature(&self.current, number, &told);
+        let signature = signature(&self.current, target.into(), &told);
         if told.is_empty() { signature } else { format!("{told}.{signature}") }
     }
 
-    /// Verifies the signed part of a link to an incident's page; `None`: this installation has not signed it.
-    pub fn read_link(&self, number: IncidentNumber, shown: &str) -> Option<LinkGrant> {
+    /// Verifies the signed part of a link; `None`: this installation has not signed it.
+    pub fn read_link(&self, target: impl Into<LinkTarget>, shown: &str) -> Option<LinkGrant> {
+        let target = target.into();
         let (told, signed) = shown.rsplit_once('.').unwrap_or(("", shown));
         let by = std::iter::once(&self.current).chain(&self.others);
         let keys = by.fold(None, |found, keys| {
-            let fits: bool = signature(keys, number, told).as_bytes().ct_eq(signed.as_bytes()).into();
+            let fits: bool = signature(keys, target, told).as_bytes().ct_eq(signed.as_bytes()).into();
             if fits { Some(keys) } else { found }
         })?;
         let first =
@@ -95,8 +109,13 @@ impl Keyring {
     }
 }
 
-fn signature(keys: &Keys, number: IncidentNumber, told: &str) -> String {
-    let message = [&number.get().to_be_bytes(), told.as_bytes()].concat();
+fn signature(keys: &Keys, target: LinkTarget, told: &str) -> String {
+    // Incidents are numbered from 1.
+    let signed = match target {
+        LinkTarget::Incident(number) => number.get(),
+        LinkTarget::ContactCard => 0,
+    };
+    let message = [&signed.to_be_bytes(), told.as_bytes()].concat();
     URL_SAFE_NO_PAD.encode(&mac(&keys.links, &message)[..16])
 }
 

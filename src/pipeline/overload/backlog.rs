@@ -12,10 +12,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use pd_domain::service::RoutingKey;
-
 use super::sender_quota::{QuotaExceeded, SenderQuota};
-use super::{Bound, PipelineProgress, StageProgress};
+use super::{Bound, PipelineProgress, SenderId, StageProgress};
 
 /// How long an accepted input may have to wait, unless the stages have become slower since. A page is late after
 /// minutes. And while inputs continue at two thirds of the stages' speed, it takes twice as long until nothing has to
@@ -55,7 +53,7 @@ pub struct Backlog {
     grain: usize,
     progress: PipelineProgress,
     /// The senders of the inputs that count, the oldest first.
-    senders: VecDeque<Option<RoutingKey>>,
+    senders: VecDeque<Option<SenderId>>,
     quota: SenderQuota,
     moved_at: Duration,
     window: Option<Window>,
@@ -114,7 +112,7 @@ impl Backlog {
     }
 
     /// Adds an entry of the door's journal with inputs of these senders; `seq` is above all earlier ones.
-    pub fn stored(&mut self, now: Duration, seq: u64, senders: impl Iterator<Item = Option<RoutingKey>>) {
+    pub fn stored(&mut self, now: Duration, seq: u64, senders: impl Iterator<Item = Option<SenderId>>) {
         if self.entries.is_empty() {
             (self.moved_at, self.grain) = (now, 1);
         }
@@ -157,7 +155,7 @@ impl Backlog {
     }
 
     /// Whether one more input of this sender may be accepted. Without a sender, only the total counts.
-    pub fn check(&mut self, now: Duration, sender: Option<RoutingKey>) -> Result<(), QuotaExceeded> {
+    pub fn check(&mut self, now: Duration, sender: Option<SenderId>) -> Result<(), QuotaExceeded> {
         self.forget_if_stalled(now);
         self.quota.check(self.bound(now), sender, 0)
     }

@@ -30,6 +30,6 @@ pub use latency::Latency;
 pub use limit::{Bound, Limit};
 pub use pipeline_progress::{PipelineProgress, StageProgress};
 pub use pressure::{LoadSignals, Pressure, reads_allowed};
-pub use sender_quota::{QuotaExceeded, SenderQuota};
+pub use sender_quota::{QuotaExceeded, SenderId, SenderQuota};
 pub use throughput::{RETRY_AFTER_MAX, Throughput};
 pub use ticket::Ticket;

@@ -13,6 +13,15 @@ use super::Bound;
 /// A sender holds at most this many times what is free.
 const HELD_OF_FREE: usize = 2;
 
+/// Whose share an input counts for.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum SenderId {
+    /// All unknown keys count as one, since there is no end of them.
+    Unknown,
+    /// An integration or a heartbeat.
+    Known(RoutingKey),
+}
+
 /// Why an input may not wait.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum QuotaExceeded {
@@ -26,7 +35,7 @@ pub enum QuotaExceeded {
 #[derive(Clone, Debug, Default)]
 pub struct SenderQuota {
     all: Held,
-    senders: BTreeMap<RoutingKey, Held>,
+    senders: BTreeMap<SenderId, Held>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,7 +46,7 @@ struct Held {
 
 impl SenderQuota {
     /// Whether an input of so many bytes may wait within this limit. Without a sender, only the total counts.
-    pub fn check(&self, bound: Bound, sender: Option<RoutingKey>, bytes: usize) -> Result<(), QuotaExceeded> {
+    pub fn check(&self, bound: Bound, sender: Option<SenderId>, bytes: usize) -> Result<(), QuotaExceeded> {
         let free = Held {
             bytes: bound.bytes.saturating_sub(self.all.bytes),
             inputs: bound.inputs.saturating_sub(self.all.inputs),
@@ -54,7 +63,7 @@ impl SenderQuota {
     }
 
     /// Adds an input that [`check`](Self::check) has allowed.
-    pub fn enter(&mut self, sender: Option<RoutingKey>, bytes: usize) {
+    pub fn enter(&mut self, sender: Option<SenderId>, bytes: usize) {
         self.all.add(bytes);
         if let Some(sender) = sender {
             self.senders.entry(sender).or_default().add(bytes);
@@ -62,7 +71,7 @@ impl SenderQuota {
     }
 
     /// Removes an input, which was added with the same values.
-    pub fn leave(&mut self, sender: Option<RoutingKey>, bytes: usize) {
+    pub fn leave(&mut self, sender: Option<SenderId>, bytes: usize) {
         self.all.take(bytes);
         let Some(sender) = sender else { return };
         if let Some(held) = self.senders.get_mut(&sender) {
@@ -112,8 +121,8 @@ mod tests {
 
     const BOUND: Bound = Bound { bytes: 1 << 20, inputs: 1000 };
 
-    fn key(n: u8) -> Option<RoutingKey> {
-        Some(RoutingKey::from_random([n; 16]))
+    fn key(n: u8) -> Option<SenderId> {
+        Some(SenderId::Known(RoutingKey::from_random([n; 16])))
     }
 
     /// Adds inputs of each sender in turn until all are rejected; returns how many each holds.

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use super::draft::Draft;
-use crate::event::{DedupKey, Event, EventAction, RawBody, Severity, ellipsis};
+use crate::event::{DedupKey, Event, EventAction, Severity, ellipsis};
 use crate::expression::Fields;
 use crate::id::{IncidentNumber, IntegrationId, PriorityId};
 use crate::incident::{Agent, Alert};
 use crate::incidents::fact::Fact;
 use crate::incidents::state::State;
 use crate::rule::{AmendedFields, Field, Rule, RuleCount, RuleEffect, RuleRef, RuleScope};
-use crate::service::{RoutingKey, Service};
+use crate::service::Service;
 
 const DEDUP_KEY_CHARS_MAX: usize = 255;
 /// Longer values that a rule sets are cut off.
@@ -67,10 +67,19 @@ pub enum RuleResult {
 
 impl RulesResult {
     fn unchanged(service: &Arc<Service>, integration: IntegrationId, event: &Event) -> Self {
+        Self::new(service, integration, &event.dedup_key, event.digest.as_ref().map(|digest| digest.severity))
+    }
+
+    fn new(
+        service: &Arc<Service>,
+        integration: IntegrationId,
+        dedup_key: &DedupKey,
+        severity: Option<Severity>,
+    ) -> Self {
         Self {
             service: service.clone(),
-            dedup_key: event.dedup_key.clone(),
-            severity: event.digest.as_ref().map(|digest| digest.severity),
+            dedup_key: dedup_key.clone(),
+            severity,
             priority: None,
             amended: AmendedFields::default(),
             paging: PagingDecision::Page,
@@ -85,13 +94,14 @@ impl RulesResult {
     /// All fields of the event, with the changes by rules.
     pub(super) fn fields(&mut self, event: &Event) -> &Fields {
         let service = &self.service;
-        self.fields.get_or_insert_with(|| event_fields(service, self.integration, event))
+        self.fields
+            .get_or_insert_with(|| event_fields(service, self.integration, &event.dedup_key, &event.body.0))
     }
 }
 
-fn event_fields(service: &Service, integration: IntegrationId, event: &Event) -> Fields {
-    let mut fields = Fields::of_body(&event.body.0);
-    fields.set("dedup_key", event.dedup_key.as_str());
+fn event_fields(service: &Service, integration: IntegrationId, dedup_key: &DedupKey, body: &[u8]) -> Fields {
+    let mut fields = Fields::of_body(body);
+    fields.set("dedup_key", dedup_key.as_str());
     fields.set("service", &service.name);
     if let Some(integration) = service.integration(integration) {
         fields.set("integration", &integration.name);
@@ -114,7 +124,9 @@ pub(super) fn evaluate(
     for global in [true, false] {
         let scope = if global { RuleScope::Global } else { RuleScope::Service(judged.service.id) };
         let Some(rules) = draft.state.rules.get(&scope).cloned() else { continue };
-        judged.fields.get_or_insert_with(|| event_fields(service, integration, event));
+        judged
+            .fields
+            .get_or_insert_with(|| event_fields(service, integration, &event.dedup_key, &event.body.0));
         evaluate_list(draft, &mut judged, scope, &rules, event, &mut trace);
         if judged.dropped_by.is_some() {
             break;
@@ -192,29 +204,23 @@ pub fn try_rule(
     alert: &Alert,
     body: &str,
 ) -> RuleResult {
-    let event = Event {
-        address: alert.first,
-        accepted_at: alert.created_at,
-        sent_as: None,
-        routing_key: RoutingKey::from_random([0; 16]),
-        action: EventAction::Trigger,
-        dedup_key: alert.dedup_key.clone(),
-        digest: Some(alert.digest.clone()),
-        assumptions: None,
-        body: RawBody(body.to_owned().into()),
-        directions: None,
-    };
     let first = state.integration(alert.integration).map_or(service, |(service, _)| service);
-    let mut fields = event_fields(first, alert.integration, &event);
+    let mut fields = event_fields(first, alert.integration, &alert.dedup_key, body.as_bytes());
     if scope != RuleScope::Global {
         fields.set("service", &service.name);
     }
     if !state.rules.get(&scope).is_some_and(|all| all.iter().any(|it| it.name == rule.name)) {
         fields.amend(alert.amended.as_deref());
     }
-    let mut judged =
-        RulesResult { fields: Some(fields), ..RulesResult::unchanged(service, alert.integration, &event) };
-    evaluate_rule(state, &mut judged, scope, rule, event.action)
+    let unchanged =
+        RulesResult::new(service, alert.integration, &alert.dedup_key, Some(alert.digest.severity));
+    evaluate_rule(
+        state,
+        &mut RulesResult { fields: Some(fields), ..unchanged },
+        scope,
+        rule,
+        EventAction::Trigger,
+    )
 }
 
 fn is_route(effect: &RuleEffect) -> bool {

@@ -1,9 +1,10 @@
 //! A door, and stages behind it with a limited speed.
 
 use super::*;
+use pd_domain::service::RoutingKey;
 
-fn key(n: u8) -> Option<RoutingKey> {
-    Some(RoutingKey::from_random([n; 16]))
+fn key(n: u8) -> Option<SenderId> {
+    Some(SenderId::Known(RoutingKey::from_random([n; 16])))
 }
 
 /// A door and the stages behind it, in steps of a quarter of a second.
