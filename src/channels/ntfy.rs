@@ -185,7 +185,7 @@ impl<'a> Publication<'a> {
         let (priority, tag) = if message.is_loud() { (5, "rotating_light") } else { (3, "bell") };
         let content = content(message);
         // Topics may be shared by installations, whose messages have the same numbers.
-        let installation = first.map_or_else(|| message.user.to_string(), |about| about.id.clone());
+        let installation = first.map_or_else(|| message.recipient.to_string(), |about| about.id.clone());
         let mut publication = Self {
             topic,
             sequence_id: format!("{installation}-{}", message.id),

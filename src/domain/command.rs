@@ -70,11 +70,13 @@ impl Actor {
     }
 }
 
-/// A user's own key, sealed with another key of the installation. It still opens the same data.
+/// An object's own key, sealed with another key of the installation. It still opens the same data.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ResealedKey {
-    pub user: UserId,
-    /// If the user has another one, nothing is changed.
+    /// A user, a subscriber or an integration.
+    #[serde(rename = "user")]
+    pub owner: ObjectId,
+    /// If the owner has another one, nothing is changed.
     pub before: SealedKey,
     pub after: SealedKey,
 }

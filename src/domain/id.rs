@@ -126,10 +126,14 @@ object_ids! {
     MaintenanceWindowId,
     HeartbeatId,
     TeamId,
+    /// A user, a team channel or a subscription, as journals store them; see [`super::recipient`].
+    RecipientId,
+    /// What a page can be the first of: the service of its incident, or else its recipient.
+    PageSourceId,
 }
 
 /// The number of an incident: 1, 2, 3, … in order of opening.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct IncidentNumber(u64);
 
@@ -152,6 +156,26 @@ impl fmt::Display for IncidentNumber {
 impl fmt::Debug for IncidentNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "#{}", self.0)
+    }
+}
+
+/// For `serde(with)`: journals and snapshots store "no incident" as 0.
+pub(crate) mod zero_if_none {
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    use super::IncidentNumber;
+
+    pub(crate) fn serialize<S: Serializer>(
+        number: &Option<IncidentNumber>,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        to.serialize_u64(number.map_or(0, IncidentNumber::get))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<Option<IncidentNumber>, D::Error> {
+        u64::deserialize(from).map(|number| (number > 0).then_some(IncidentNumber(number)))
     }
 }
 

@@ -34,6 +34,7 @@ pub mod notify;
 pub mod policy;
 pub mod privacy;
 pub mod purpose;
+pub mod recipient;
 pub mod responder;
 pub mod rule;
 pub mod schedule;

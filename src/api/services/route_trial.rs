@@ -5,7 +5,7 @@ use std::sync::Arc;
 use pd_base::time::Timestamp;
 use pd_domain::access::Access::Observe;
 use pd_domain::event::{DedupKey, Event, EventAddress, RawBody};
-use pd_domain::id::{IncidentNumber, IntegrationId, ServiceId};
+use pd_domain::id::{IncidentNumber, IntegrationId, ServiceId, UserId};
 use pd_domain::incident::Incident;
 use pd_domain::incidents::decide::{EventDryRun, RuleResult, RuleStep, dry_run_event};
 use pd_domain::incidents::fact::Fact;
@@ -191,7 +191,7 @@ impl LowercaseFirst for String {
 
 fn pages(view: &View<'_>, rehearsal: &EventDryRun) -> Vec<String> {
     let page = |fact: &Fact| match fact {
-        Fact::UserPaged(paged) => Some(view.name(paged.user).into_owned()),
+        Fact::UserPaged(paged) => Some(view.name(UserId::from(paged.recipient.object_id())).into_owned()),
         _ => None,
     };
     rehearsal.facts.iter().filter_map(page).collect()

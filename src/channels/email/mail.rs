@@ -44,7 +44,7 @@ pub(super) fn encode_message(
     let to = Mailbox::new(header::name(one_line(&message.user_name)), header::ascii_domain(address));
     let Some(first) = message.about.first().filter(|_| !message.is_short) else {
         // Mail programs drop a second mail with the same id, and every new installation counts its messages from 1.
-        let id = format!("{}.{}", message.id, message.user);
+        let id = format!("{}.{}", message.id, message.recipient);
         let (to, content) = (to.to_string(), Content::of(message));
         let text = if message.is_short {
             content.short_mail()

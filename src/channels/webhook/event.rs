@@ -31,7 +31,7 @@ const UPDATE_CHARS_MAX: usize = 4096;
 /// installations share one.
 pub(super) fn message_id(message: &Message) -> String {
     let about = message.about.first().map(|about| about.id.clone());
-    format!("{}-{}", about.unwrap_or_else(|| message.user.to_string()), message.id)
+    format!("{}-{}", about.unwrap_or_else(|| message.recipient.to_string()), message.id)
 }
 
 /// The id of what has happened: the same for all who get it.
@@ -132,7 +132,7 @@ fn occurred_at(message: &Message, about: &AboutIncident) -> Timestamp {
     let incident = &about.incident;
     match about.purpose {
         Purpose::Responder => {
-            let asked = incident.responders.iter().find(|known| known.user == message.user);
+            let asked = incident.responders.iter().find(|known| Some(known.user) == message.recipient.user());
             asked.map_or(message.at, |asked| asked.requested_at)
         }
         Purpose::StatusUpdate { entry } => incident.log_entry(entry).map_or(message.at, |entry| entry.at),
@@ -167,7 +167,7 @@ fn data(message: &Message, about: &AboutIncident) -> webhook::Data {
         Purpose::Responder => webhook::Data::Responder(Box::new(webhook::Responder {
             kind: "incident_responder".to_owned(),
             incident: incident(),
-            user: reference(base, "user", "users", &message.user.to_string(), &message.user_name),
+            user: reference(base, "user", "users", &message.recipient.to_string(), &message.user_name),
             escalation_policy: None,
             message: cut(why, TEXT_CHARS_MAX),
             state: "pending".to_owned(),

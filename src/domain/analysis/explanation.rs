@@ -319,8 +319,8 @@ impl Explainer<'_> {
             self.push(id, None, PageReason::NoRule(urgency));
         }
         let notify = self.notify;
-        for page in notify.pages_of(self.incident.number) {
-            let of_user = notify.pages.get(&page).filter(|known| known.user == id);
+        for page in notify.pages_of(Some(self.incident.number)) {
+            let of_user = notify.pages.get(&page).filter(|known| known.is_for(id));
             for message in of_user.into_iter().flat_map(|known| known.open_ids(page)) {
                 self.planned(id, message, now);
             }

@@ -14,6 +14,7 @@ use crate::incidents::decide::{EventDryRun, dry_run_event};
 use crate::incidents::fact::{Fact, UserPaged};
 use crate::incidents::state::State;
 use crate::notify::input::AttemptOutcome;
+use crate::recipient::Recipient;
 use crate::user::Channel;
 use crate::{incidents, notify};
 
@@ -251,7 +252,7 @@ impl<'a> Simulator<'a> {
             self.record_timeline(&facts);
             // Objects that subscribe to events get none.
             let about = |fact: &&Fact| {
-                !matches!(fact, Fact::UserPaged(page) if Some(page.number) != self.number)
+                !matches!(fact, Fact::UserPaged(page) if page.number.is_none() || page.number != self.number)
                     && !matches!(fact, Fact::EventsPublished { .. })
             };
             let told = facts.iter().filter(about).cloned().map(notify::input::Input::Incidents);
@@ -296,7 +297,7 @@ impl<'a> Simulator<'a> {
         for fact in facts {
             let notify::Fact::NotificationEnded {
                 id,
-                user,
+                recipient,
                 channel,
                 contact_method,
                 outcome,
@@ -307,12 +308,15 @@ impl<'a> Simulator<'a> {
             else {
                 continue;
             };
+            let Recipient::User(user) = Recipient::of(*recipient, *channel, *contact_method) else {
+                continue;
+            };
             let page = self.pages.get(&id.page());
             let step = page.and_then(|(_, page)| page.steps.get(usize::try_from(id.n()).ok()?));
             let rule = step.filter(|step| step.rule.is_some());
             self.ended.push_back(SimulatedMessage {
                 at: *at,
-                user: *user,
+                user,
                 channel: *channel,
                 contact_method: *contact_method,
                 level: page.and_then(|(level, _)| *level),

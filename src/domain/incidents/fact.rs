@@ -19,8 +19,8 @@ use crate::forward::queue::Progress;
 use crate::heartbeat::{Heartbeat, LastPing};
 use crate::id::{
     CalendarId, ContactMethodId, EscalationRuleId, FeedId, HeartbeatId, IdKey, IncidentNumber, IntegrationId,
-    MaintenanceWindowId, NotificationRuleId, ObjectId, OverrideId, PolicyId, PriorityId, ScheduleId,
-    ServiceId, TeamId, TokenId, UserId,
+    MaintenanceWindowId, NotificationRuleId, ObjectId, OverrideId, PageSourceId, PolicyId, PriorityId,
+    RecipientId, ScheduleId, ServiceId, TeamId, TokenId, UserId, zero_if_none,
 };
 use crate::incident::{
     Agent, Alert, CancelReason, EscalateReason, Hold, NotifyOutcome, PageId, ReleaseReason, ResolveReason,
@@ -419,13 +419,12 @@ pub enum Fact {
         user: UserId,
         at: Timestamp,
     },
-    /// A user is to be paged, with all that the notify stage needs.
+    /// A recipient is to be paged, with all that the notify stage needs.
     UserPaged(Box<UserPaged>),
     /// Each of these objects gets a message about each of these events, in this order.
     EventsPublished {
         to: Vec<ObjectId>,
-        /// Incidents, with what happened to them; 0 for a test message.
-        events: Vec<(IncidentNumber, Purpose)>,
+        events: Vec<PublishedEvent>,
         /// Names the first message. The others have the next numbers.
         first: PageId,
         at: Timestamp,
@@ -751,14 +750,22 @@ pub struct Close {
     pub address: EventAddress,
 }
 
+/// An incident with what happened to it; no incident in a test message.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub struct PublishedEvent(#[serde(with = "zero_if_none")] pub Option<IncidentNumber>, pub Purpose);
+
 /// See [`Fact::UserPaged`].
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct UserPaged {
     pub page: PageId,
-    pub number: IncidentNumber,
-    /// Notifications are bundled during an alert storm, except for a service's first page.
-    pub service: ServiceId,
-    pub user: UserId,
+    /// `None`: a test, or a message about a shift.
+    #[serde(with = "zero_if_none")]
+    pub number: Option<IncidentNumber>,
+    /// Notifications are bundled during an alert storm, except for a source's first page.
+    #[serde(rename = "service")]
+    pub source: PageSourceId,
+    #[serde(rename = "user")]
+    pub recipient: RecipientId,
     pub urgency: Urgency,
     #[serde(default, skip_serializing_if = "Purpose::is_triggered")]
     pub purpose: Purpose,

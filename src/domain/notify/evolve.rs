@@ -96,12 +96,12 @@ fn page_planned(state: &mut State, paged: &UserPaged) {
     end_awaited_reports(state, paged.at);
     // In earlier formats, a reminder counts as the first page of its service.
     let counts = state.format < RANKS_FORMAT || Rank::of(paged.purpose, paged.urgency) == Rank::Urgent;
-    let is_first = counts && first_of_service(state, paged);
+    let is_first = counts && first_of_source(state, paged);
     let steps = u32::try_from(paged.steps.len()).unwrap_or(u32::MAX);
     let page = Page {
         number: paged.number,
-        service: paged.service,
-        user: paged.user,
+        source: paged.source,
+        recipient: paged.recipient,
         urgency: paged.urgency,
         purpose: paged.purpose,
         at: paged.at,
@@ -153,15 +153,15 @@ fn stands_in_for_first(state: &State, id: NotificationId, message: &Notification
         && others.any(|id| state.notifications.get(&id).is_some_and(|it| it.alone))
 }
 
-/// Whether the user had not been paged for the service lately. Records this page.
-fn first_of_service(state: &mut State, paged: &UserPaged) -> bool {
+/// Whether the recipient had not been paged for the source lately. Records this page.
+fn first_of_source(state: &mut State, paged: &UserPaged) -> bool {
     let quiet_since = paged.at.minus(FIRST_PAGE_QUIET);
     while let Some(oldest) = state.last_paged_order.get_min().filter(|(at, _, _)| *at < quiet_since).copied()
     {
         state.last_paged_order.remove(&oldest);
         state.last_paged.remove(&(oldest.1, oldest.2));
     }
-    let key = (paged.service, paged.user);
+    let key = (paged.source, paged.recipient);
     let before = state.last_paged.insert(key, paged.at);
     if let Some(before) = before {
         state.last_paged_order.remove(&(before, key.0, key.1));

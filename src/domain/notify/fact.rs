@@ -8,7 +8,7 @@ use strum::{EnumDiscriminants, EnumString, VariantNames};
 use uuid::Uuid;
 
 use super::NotificationId;
-use crate::id::{ContactMethodId, IncidentNumber, UserId};
+use crate::id::{ContactMethodId, IncidentNumber, RecipientId, zero_if_none};
 use crate::incident::{CancelReason, NotifyOutcome, PageId};
 use crate::incidents::fact::{PageContact, UserPaged};
 use crate::purpose::Purpose;
@@ -56,8 +56,10 @@ pub enum Fact {
     /// A notification has ended. The incidents stage writes it into the timeline.
     NotificationEnded {
         id: NotificationId,
-        number: IncidentNumber,
-        user: UserId,
+        #[serde(with = "zero_if_none")]
+        number: Option<IncidentNumber>,
+        #[serde(rename = "user")]
+        recipient: RecipientId,
         channel: Channel,
         contact_method: ContactMethodId,
         outcome: NotifyOutcome,
@@ -69,15 +71,18 @@ pub enum Fact {
     /// Notifications of a page were no longer needed.
     NotificationsCancelled {
         ids: Vec<NotificationId>,
-        number: IncidentNumber,
-        user: UserId,
+        #[serde(with = "zero_if_none")]
+        number: Option<IncidentNumber>,
+        #[serde(rename = "user")]
+        recipient: RecipientId,
         reason: CancelReason,
         at: Timestamp,
     },
     /// A provider accepted the first message of a page, or all notifications ended without that. The incidents stage
     /// escalates at once when nobody was reached. It can follow a `DeliveryFailed` of the page once more.
     PageSettled {
-        number: IncidentNumber,
+        #[serde(with = "zero_if_none")]
+        number: Option<IncidentNumber>,
         page: PageId,
         /// Whether a provider accepted at least one message.
         reached: bool,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::NotificationId;
 use super::queue::{ContactQueueId, Hour, RANKS_FORMAT, Rank, insert, set_hour, start_window};
 use super::state::{Counts, Notification, Page, State};
-use crate::id::{ServiceId, UserId};
+use crate::id::{PageSourceId, RecipientId};
 use crate::incident::PageId;
 
 /// A part of the state. The meaning of a name never changes.
@@ -31,8 +31,8 @@ pub enum Record {
     RankWindow(ContactQueueId, Rank, Timestamp),
     /// The messages to a contact method within an hour. From format 4 on.
     Hour(ContactQueueId, Hour),
-    /// When a user was last paged for a service.
-    Paged(ServiceId, UserId, Timestamp),
+    /// When a recipient was last paged for a source.
+    Paged(PageSourceId, RecipientId, Timestamp),
 }
 
 /// The state as records, in the order that [`restore`] needs.
@@ -50,7 +50,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> {
     let hour =
         move |(_, id): &(_, ContactQueueId)| Some(Record::Hour(*id, state.queues.get(id)?.hour.clone()?));
     let hours = state.hours.iter().filter_map(hour);
-    let paged = state.last_paged.iter().map(|((service, user), at)| Record::Paged(*service, *user, *at));
+    let paged = state.last_paged.iter().map(|((source, to), at)| Record::Paged(*source, *to, *at));
     let format = Some(state.format).filter(|format| *format > 0).map(Record::Format);
     let waiting = format.into_iter().chain(std::iter::once(totals)).chain(pages).chain(messages);
     waiting.chain(windows).chain(hours).chain(paged)
@@ -81,9 +81,9 @@ pub fn restore(records: impl IntoIterator<Item = Record>) -> State {
             }
             Record::RankWindow(queue, rank, end) => start_window(&mut state, queue, rank, end),
             Record::Hour(queue, hour) => set_hour(&mut state, queue, hour),
-            Record::Paged(service, user, at) => {
-                state.last_paged.insert((service, user), at);
-                state.last_paged_order.insert((at, service, user));
+            Record::Paged(source, to, at) => {
+                state.last_paged.insert((source, to), at);
+                state.last_paged_order.insert((at, source, to));
             }
         }
     }

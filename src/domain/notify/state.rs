@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::NotificationId;
 use super::limits::{CLOCK_SKEW_MAX, DEDUPLICATED_ANSWER_TIMEOUT, PROVIDER_TIMEOUT_MAX};
 use super::queue::{ContactQueue, ContactQueueId, Rank};
-use crate::id::{ContactMethodId, IncidentNumber, ServiceId, UserId};
+use crate::id::{ContactMethodId, IncidentNumber, PageSourceId, RecipientId, UserId, zero_if_none};
 use crate::incident::PageId;
 use crate::incidents::fact::PageContact;
 use crate::purpose::Purpose;
@@ -29,7 +29,7 @@ pub struct State {
     /// Planned or claimed.
     pub notifications: OrdMap<NotificationId, Arc<Notification>>,
     /// Index of `pages`.
-    pub by_incident: OrdSet<(IncidentNumber, PageId)>,
+    pub by_incident: OrdSet<(Option<IncidentNumber>, PageId)>,
     /// Queues that are not idle.
     pub queues: OrdMap<ContactQueueId, ContactQueue>,
     /// When each contact method of a channel may get its next notification of a rank. Those that may get none are left
@@ -41,10 +41,10 @@ pub struct State {
     pub bundle_windows: OrdSet<(Timestamp, ContactQueueId, Rank)>,
     /// Queues whose messages are counted, by the end of their hour.
     pub hours: OrdSet<(Timestamp, ContactQueueId)>,
-    /// When a user was last paged for a service.
-    pub last_paged: OrdMap<(ServiceId, UserId), Timestamp>,
+    /// When a recipient was last paged for a source.
+    pub last_paged: OrdMap<(PageSourceId, RecipientId), Timestamp>,
     /// The same by time, for removing old entries.
-    pub last_paged_order: OrdSet<(Timestamp, ServiceId, UserId)>,
+    pub last_paged_order: OrdSet<(Timestamp, PageSourceId, RecipientId)>,
     /// Pages that await a delivery report, by the time when that ends.
     pub awaited_reports: OrdSet<(Timestamp, PageId)>,
     /// Pages by [`Page::check_at`].
@@ -56,9 +56,13 @@ pub struct State {
 /// A request to a user to respond to an incident.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Page {
-    pub number: IncidentNumber,
-    pub service: ServiceId,
-    pub user: UserId,
+    /// `None`: a test, or a message about a shift.
+    #[serde(with = "zero_if_none")]
+    pub number: Option<IncidentNumber>,
+    #[serde(rename = "service")]
+    pub source: PageSourceId,
+    #[serde(rename = "user")]
+    pub recipient: RecipientId,
     /// Of the incident at that time.
     pub urgency: Urgency,
     #[serde(default, skip_serializing_if = "Purpose::is_triggered")]
@@ -199,8 +203,8 @@ impl State {
         })
     }
 
-    /// Pages about an incident, in order of paging.
-    pub fn pages_of(&self, number: IncidentNumber) -> impl Iterator<Item = PageId> {
+    /// Pages about an incident, or those about none, in order of paging.
+    pub fn pages_of(&self, number: Option<IncidentNumber>) -> impl Iterator<Item = PageId> {
         let pages = self.by_incident.range((number, PageId::new(0, 0))..);
         pages.take_while(move |(of, _)| *of == number).map(|(_, page)| *page)
     }
@@ -234,6 +238,10 @@ impl Notification {
 }
 
 impl Page {
+    pub fn is_for(&self, user: UserId) -> bool {
+        self.recipient == user.into()
+    }
+
     pub fn rank(&self) -> Rank {
         Rank::of(self.purpose, self.urgency)
     }

@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::compose::{self, MessageContext, Recheck};
 use super::events::EventLoader;
-use super::recipient::Recipient;
+use super::recipient::Addressee;
 use super::send_capacity::SendPermit;
 use super::sender::{Claim, Deps};
 use super::transport::{self, Message, Transport};
@@ -79,7 +79,7 @@ pub(super) async fn attempt(
     }
     let ids = needed.iter().map(|needed| needed.id).collect();
     let context = MessageContext { keyring: &deps.keyring, links: &deps.links };
-    let outcome = match Recipient::of_claim(&state, claim, &deps.keyring) {
+    let outcome = match Addressee::of_claim(&state, claim, &deps.keyring) {
         Ok(Some(to)) => match compose::message(&state, claim, &needed, to, &context, deps.clock.now()) {
             Some(mut message) => {
                 // Do not keep a state, which may be large, while a provider is slow.

@@ -7,17 +7,18 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_domain::channel::{Channel, Provider};
-use pd_domain::id::{IdKey, IncidentNumber, LongId, UserId};
+use pd_domain::id::{IdKey, IncidentNumber, LongId};
 use pd_domain::incident::{Agent, CancelReason, Incident, Status};
 use pd_domain::incident_event::IncidentEvent;
 use pd_domain::incidents::state::State;
 use pd_domain::notify::NotificationId;
 use pd_domain::purpose::Purpose;
+use pd_domain::recipient::Recipient;
 use pd_domain::responder::{Reply, Responder};
 use pd_domain::shift_notice::ShiftNoticeKind;
 use pd_domain::user::Urgency;
 
-use super::recipient::Recipient;
+use super::recipient::Addressee;
 use super::sender::{Claim, Item};
 use super::transport::{AboutEntry, AboutIncident, AboutShift, Message};
 use super::why::why;
@@ -103,14 +104,17 @@ fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<
         return Ok(None);
     }
     // A missing incident was resolved, and is in the archive.
-    let incident = state.incidents.get(&item.number).ok_or(CancelReason::Resolved)?;
+    let incident =
+        item.number.and_then(|number| state.incidents.get(&number)).ok_or(CancelReason::Resolved)?;
     match (item.purpose, &incident.status) {
         (Purpose::Event(_) | Purpose::Post, _) => return Ok(Some(Arc::clone(incident))),
         _ if mutants::is(Mutant::NoLastLook) => {}
         (Purpose::StatusUpdate { .. } | Purpose::StatusChange, _) => {}
         (_, Status::Resolved { .. }) => return Err(CancelReason::Resolved),
         (Purpose::Responder, _) => {
-            let asked = |known: &Responder| known.user == claim.user && known.reply == Reply::Pending;
+            let asked = |known: &Responder| {
+                Some(known.user) == claim.recipient.user() && known.reply == Reply::Pending
+            };
             if !incident.responders.iter().any(asked) {
                 return Err(CancelReason::Answered);
             }
@@ -119,7 +123,7 @@ fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<
         (Purpose::Reminder, Status::Acknowledged) | (_, Status::Triggered) => {}
         (_, Status::Acknowledged) => return Err(CancelReason::Acknowledged),
     }
-    let user = state.users.get(&claim.user).ok_or(CancelReason::ContactRemoved)?;
+    let user = claim.user(state).ok_or(CancelReason::ContactRemoved)?;
     user.contact_method(claim.contact.id).ok_or(CancelReason::ContactRemoved)?;
     Ok(Some(Arc::clone(incident)))
 }
@@ -150,7 +154,7 @@ pub(super) fn message(
     state: &State,
     claim: &Claim,
     needed: &[Needed],
-    to: Recipient,
+    to: Addressee,
     context: &MessageContext<'_>,
     at: Timestamp,
 ) -> Option<Message> {
@@ -160,7 +164,7 @@ pub(super) fn message(
     let id = claim.ids().find(|id| needed.iter().any(|needed| needed.id == *id))?;
     let token = |incidents| {
         let grant = AnswerGrant::new(claim.contact.id, incidents, at, state.links_revoked_at);
-        state.users.contains_key(&claim.user).then(|| context.keyring.sign_answer(&grant))
+        claim.user(state).map(|_| context.keyring.sign_answer(&grant))
     };
     // Whoever is only informed has no say in the incident.
     let asked = needed.iter().filter(|it| it.purpose.asks());
@@ -176,7 +180,7 @@ pub(super) fn message(
         if !shown.insert(number) && needed.purpose.informs() {
             return None;
         }
-        let about = about(state, needed, claim.user, (id_key, &pass), context)?;
+        let about = about(state, needed, claim.recipient, (id_key, &pass), context)?;
         let token = if needed.purpose.asks() { token(vec![number]) } else { None };
         Some(AboutIncident { answer_url: token.map(|token| context.links.answer(&token)), ..about })
     });
@@ -184,7 +188,7 @@ pub(super) fn message(
         may_repeat: claim.may_repeat,
         token: if only_informs { None } else { token(incidents) },
         code: contact_code(state, claim, needed, context.keyring, at),
-        is_shift_test: needed.iter().any(|needed| is_shift_test(state, claim.user, needed.purpose)),
+        is_shift_test: needed.iter().any(|needed| is_shift_test(state, claim.recipient, needed.purpose)),
         shift: needed.first().and_then(|needed| about_shift(state, needed.purpose)),
         about: parts.collect(),
         ..to.blank_message(id, context.links, at)
@@ -192,9 +196,9 @@ pub(super) fn message(
 }
 
 /// A test by hand can be answered in place of a test page that was missed.
-fn is_shift_test(state: &State, user: UserId, purpose: Purpose) -> bool {
+fn is_shift_test(state: &State, to: Recipient, purpose: Purpose) -> bool {
     matches!(purpose, Purpose::Shift(notice) if notice.kind == ShiftNoticeKind::Test)
-        || (purpose == Purpose::Ping && state.unanswered_test(user).is_some())
+        || (purpose == Purpose::Ping && to.user().is_some_and(|user| state.unanswered_test(user).is_some()))
 }
 
 fn about_shift(state: &State, purpose: Purpose) -> Option<AboutShift> {
@@ -219,7 +223,7 @@ fn contact_code(
     keyring: &Keyring,
     at: Timestamp,
 ) -> Option<String> {
-    let method = state.users.get(&claim.user)?.contact_method(claim.contact.id)?;
+    let method = claim.user(state)?.contact_method(claim.contact.id)?;
     let is_test = needed.iter().all(|needed| needed.purpose == Purpose::Ping);
     (is_test && method.health.unverified)
         .then(|| keyring.contact_code(method.id, &method.address.fingerprint, at))
@@ -228,7 +232,7 @@ fn contact_code(
 pub(super) fn about(
     state: &State,
     needed: &Needed,
-    user: UserId,
+    to: Recipient,
     (id_key, pass): (IdKey, &LinkGrant),
     context: &MessageContext<'_>,
 ) -> Option<AboutIncident> {
@@ -263,7 +267,7 @@ pub(super) fn about(
             _ => None,
         },
         purpose: needed.purpose,
-        explanation: why(state, needed.purpose, incident, user),
+        explanation: why(state, needed.purpose, incident, to.user()),
         events: Vec::new(),
         incident: Arc::clone(incident),
     })

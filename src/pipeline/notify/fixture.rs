@@ -9,6 +9,7 @@ use pd_domain::id::{IdKey, IncidentNumber, IntegrationId, LongId};
 use pd_domain::incident::{Agent, Alert, Assignment, Escalation, Incident, PageId, Status};
 use pd_domain::notify::NotificationId;
 use pd_domain::purpose::Purpose;
+use pd_domain::recipient::Recipient;
 use pd_domain::user::Urgency;
 use uuid::Uuid;
 
@@ -20,7 +21,7 @@ const OPENED: Timestamp = Timestamp::from_millis(1_767_596_400_250);
 pub fn message() -> Message {
     Message {
         id: NotificationId::new(PageId::new(0, 12), 0),
-        user: "PANN001".parse().expect("an id"),
+        recipient: Recipient::User("PANN001".parse().expect("an id")),
         user_name: "Ann Ångström".into(),
         zone: Zone::named_or_utc("Europe/Berlin"),
         address: "ann@example.com".to_owned(),

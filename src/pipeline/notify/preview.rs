@@ -9,10 +9,11 @@ use pd_domain::incident::{Incident, PageId, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::notify::NotificationId;
 use pd_domain::purpose::Purpose;
+use pd_domain::recipient::Recipient;
 
 use super::compose::{self, Links, MessageContext, Needed};
 use super::events::EventLoader;
-use super::recipient::Recipient;
+use super::recipient::Addressee;
 use super::transport::Message;
 use crate::keyring::Keyring;
 use crate::keyring::answers::AnswerGrant;
@@ -56,12 +57,13 @@ impl Previewer {
         let pass = LinkGrant::new(now, state.links_revoked_at, false);
         let context = MessageContext { keyring: &self.keyring, links: &self.links };
         let needed = Needed { id, incident: Some(Arc::clone(incident)), purpose };
-        let mut about = vec![compose::about(state, &needed, user.id, (id_key, &pass), &context)?];
+        let mut about =
+            vec![compose::about(state, &needed, Recipient::User(user.id), (id_key, &pass), &context)?];
         about[0].answer_url = Some(self.links.answer(&token));
         if channel.spec().has_details {
             self.events.add_to(&mut about, &*self.clock).await;
         }
-        let blank = Recipient::of_user(user, String::new()).blank_message(id, &self.links, now);
+        let blank = Addressee::of_user(user, String::new()).blank_message(id, &self.links, now);
         let is_short = method.is_some_and(|method| method.send_short_email);
         Some(Message { token: Some(token), is_short, about, ..blank })
     }

@@ -1,14 +1,13 @@
-//! Who gets a message: a user, a team channel, or an object that subscribes to events.
+//! A message's recipient, with the name and the opened address that a provider needs.
 
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_domain::channel::Channel;
-use pd_domain::id::UserId;
 use pd_domain::incidents::state::State;
 use pd_domain::notify::NotificationId;
 use pd_domain::purpose::Purpose;
+use pd_domain::recipient::Recipient;
 use pd_domain::sealed::Sealed;
 use pd_domain::subscriber::{Endpoint, Subscriber};
 use pd_domain::user::User;
@@ -21,8 +20,8 @@ use crate::keyring::{self, Keyring};
 /// Names the object whose subscription a message belongs to, as in PagerDuty.
 const SUBSCRIPTION_HEADER: &str = "x-webhook-subscription";
 
-pub(super) struct Recipient {
-    id: UserId,
+pub(super) struct Addressee {
+    recipient: Recipient,
     name: Arc<str>,
     zone: Zone,
     pub(super) address: String,
@@ -32,7 +31,7 @@ pub(super) struct Recipient {
     wants_short: bool,
 }
 
-impl Recipient {
+impl Addressee {
     /// Opens the latest address of the claim's contact method, or that of the page if the method has another type by now.
     /// `None`: the recipient was deleted.
     pub(super) fn of_claim(
@@ -40,9 +39,10 @@ impl Recipient {
         claim: &Claim,
         keyring: &Keyring,
     ) -> Result<Option<Self>, keyring::Error> {
-        let Some(user) = state.users.get(&claim.user) else {
-            return Self::of_object(state, claim.user, keyring);
+        let Recipient::User(user) = claim.recipient else {
+            return Self::of_object(state, claim.recipient, keyring);
         };
+        let Some(user) = state.users.get(&user) else { return Ok(None) };
         let latest =
             user.contact_method(claim.contact.id).filter(|method| method.channel == claim.contact.channel);
         let (address, secret) = latest.map_or((&claim.contact.address, &claim.contact.secret), |method| {
@@ -61,7 +61,7 @@ impl Recipient {
 
     pub(super) fn of_user(user: &User, address: String) -> Self {
         Self {
-            id: user.id,
+            recipient: Recipient::User(user.id),
             name: Arc::clone(&user.name),
             zone: Zone::named_or_utc(&user.time_zone),
             address,
@@ -74,18 +74,19 @@ impl Recipient {
     /// A team channel or a subscription; `None`: there is none with this id.
     pub(super) fn of_object(
         state: &State,
-        id: UserId,
+        recipient: Recipient,
         keyring: &Keyring,
     ) -> Result<Option<Self>, keyring::Error> {
-        let Some(subscriber) = state.subscriber(id.object_id()) else { return Ok(None) };
+        let id = recipient.id().object_id();
+        let Some(subscriber) = state.subscriber(id) else { return Ok(None) };
         let Endpoint { key, address, headers, secret, .. } = subscriber.endpoint();
-        let is_team = state.team_channels.contains_key(&id.object_id());
+        let is_team = matches!(recipient, Recipient::TeamChannel(_));
         let own = (!is_team).then(|| Ok((Arc::from(SUBSCRIPTION_HEADER), id.to_string())));
         let header = |(name, value): &(Arc<str>, Sealed)| Ok((Arc::clone(name), keyring.open(key, value)?));
         // A team channel has the time zone of whoever set the installation up.
         let founder = state.account.as_ref().and_then(|account| state.users.get(&account.fallback_user));
         Ok(Some(Self {
-            id,
+            recipient,
             name: subscriber.name().into(),
             zone: founder
                 .filter(|_| is_team)
@@ -104,7 +105,7 @@ impl Recipient {
     pub(super) fn blank_message(self, id: NotificationId, links: &Links, at: Timestamp) -> Message {
         Message {
             id,
-            user: self.id,
+            recipient: self.recipient,
             user_name: self.name,
             zone: self.zone,
             address: self.address,
@@ -127,11 +128,15 @@ impl Recipient {
 /// Why a claim's recipient gets nothing any more, unless it is a user.
 pub(super) fn unsubscribed(state: &State, claim: &Claim, now: Timestamp) -> Option<&'static str> {
     let is_all = |purpose| claim.items.iter().all(|item| item.purpose == purpose);
-    let endpoint = state.subscriber(claim.user.object_id()).map(Subscriber::endpoint);
-    if claim.contact.channel != Channel::Subscription {
-        return (is_all(Purpose::Post) && endpoint.is_none()).then_some("the team channel was deleted");
-    }
-    match endpoint {
+    let subscription = match claim.recipient {
+        Recipient::User(_) => return None,
+        Recipient::TeamChannel(id) => {
+            let is_deleted = !state.team_channels.contains_key(&id);
+            return (is_all(Purpose::Post) && is_deleted).then_some("the team channel was deleted");
+        }
+        Recipient::Subscription(id) => state.subscriber(id),
+    };
+    match subscription.map(Subscriber::endpoint) {
         None => Some("the subscription was deleted"),
         Some(endpoint) if is_all(Purpose::Ping) || endpoint.is_on(now) => None,
         Some(endpoint) if endpoint.active => Some("too many messages before it were given up"),

@@ -12,7 +12,7 @@ use pd_base::ids::SharedIds;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_domain::channel::{Channel, Provider};
-use pd_domain::id::{IncidentNumber, UserId};
+use pd_domain::id::IncidentNumber;
 use pd_domain::incidents;
 use pd_domain::incidents::fact::PageContact;
 use pd_domain::notify::input::{AttemptOutcome, Input};
@@ -20,6 +20,8 @@ use pd_domain::notify::limits::CLAIM_DEADLINE;
 use pd_domain::notify::state::State;
 use pd_domain::notify::{Fact, NotificationId};
 use pd_domain::purpose::Purpose;
+use pd_domain::recipient::Recipient;
+use pd_domain::user::User;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -30,7 +32,7 @@ use super::breaker::Breaker;
 use super::compose::{self, Links};
 use super::events::EventLoader;
 use super::metrics::Metrics;
-use super::recipient::{Recipient, unsubscribed};
+use super::recipient::{Addressee, unsubscribed};
 use super::send_capacity::{SendCapacity, SendPermit};
 use super::transport::Transport;
 use crate::keyring::Keyring;
@@ -62,15 +64,15 @@ pub struct Deps {
 #[derive(Clone, Copy)]
 pub(super) struct Item {
     pub(super) id: NotificationId,
-    pub(super) number: IncidentNumber,
+    pub(super) number: Option<IncidentNumber>,
     pub(super) purpose: Purpose,
 }
 
-/// Notifications that this process has claimed, for one contact method of one user.
+/// Notifications that this process has claimed, for one contact method of one recipient.
 pub(super) struct Claim {
     /// In order of claiming; the first names the message.
     pub(super) items: Vec<Item>,
-    pub(super) user: UserId,
+    pub(super) recipient: Recipient,
     pub(super) contact: PageContact,
     pub(super) may_repeat: bool,
     /// Whether any of it was tried before.
@@ -85,6 +87,11 @@ impl Claim {
         self.items.iter().map(|item| item.id)
     }
 
+    /// `None`: the recipient is no user, or was deleted.
+    pub(super) fn user<'a>(&self, state: &'a incidents::state::State) -> Option<&'a Arc<User>> {
+        state.users.get(&self.recipient.user()?)
+    }
+
     /// Builds the claim of these ids from the state; `None` if the state knows none of them.
     fn read(ids: &[NotificationId], deadline: Timestamp, state: &State, monotonic: Duration) -> Option<Self> {
         let known =
@@ -96,7 +103,7 @@ impl Claim {
                 .iter()
                 .map(|(id, _, page)| Item { id: *id, number: page.number, purpose: page.purpose })
                 .collect(),
-            user: page.user,
+            recipient: Recipient::of(page.recipient, message.contact.channel, message.contact.id),
             contact: message.contact.clone(),
             may_repeat: known.iter().any(|(_, message, page)| message.may_repeat || page.may_repeat),
             // This attempt is counted already.
@@ -295,7 +302,7 @@ impl Task {
             let outcome = AttemptOutcome::Permanent { reason: Arc::from(reason) };
             return Some(ClaimResult::without_sending(claim, permit, outcome));
         }
-        let destination = match Recipient::of_claim(&state, &claim, &deps.keyring) {
+        let destination = match Addressee::of_claim(&state, &claim, &deps.keyring) {
             Ok(Some(to)) => compose::destination(channel, &to.address),
             Err(error) => {
                 return Some(ClaimResult::without_sending(claim, permit, attempt::cannot_open(&error)));

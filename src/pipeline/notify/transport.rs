@@ -10,6 +10,7 @@ use pd_domain::id::{TeamId, UserId};
 use pd_domain::incident::{Incident, LogEntry, Status, StoredEvent};
 use pd_domain::notify::NotificationId;
 use pd_domain::purpose::Purpose;
+use pd_domain::recipient::Recipient;
 use pd_domain::shift_notice::ShiftNoticeKind;
 use pd_domain::user::Urgency;
 
@@ -18,8 +19,7 @@ use pd_domain::user::Urgency;
 pub struct Message {
     /// Identifies the message; the same on each attempt, so that receivers can detect duplicates.
     pub id: NotificationId,
-    /// The user, or the object that subscribes to events.
-    pub user: UserId,
+    pub recipient: Recipient,
     pub user_name: Arc<str>,
     /// The user's time zone.
     pub zone: Zone,

@@ -17,12 +17,13 @@ use pd_domain::incident::{Incident, LogEntry, LogEntryKind, NotifyOutcome, PageI
 use pd_domain::incidents::state::State;
 use pd_domain::notify::NotificationId;
 use pd_domain::purpose::{Audience, Purpose};
+use pd_domain::recipient::Recipient;
 use pd_domain::responder::{Reply, Responder};
 use tokio::sync::watch;
 
 use super::compose::{self, Links, MessageContext, Needed};
 use super::events::EventLoader;
-use super::recipient::Recipient;
+use super::recipient::Addressee;
 use super::transport::{Message, SentMessages, Updated};
 use super::why;
 use crate::keyring::Keyring;
@@ -56,8 +57,9 @@ type MessageKey = (Channel, Arc<str>);
 /// A message in the timelines.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct SentMessage {
-    user: UserId,
-    contact_method: ContactMethodId,
+    recipient: Recipient,
+    /// `None`: that of a team channel.
+    contact_method: Option<ContactMethodId>,
     sent_at: Timestamp,
     /// In order.
     incidents: Vec<IncidentNumber>,
@@ -173,17 +175,18 @@ fn look(incident: &Incident) -> impl PartialEq + '_ {
 /// The messages about an incident that a provider accepted.
 fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessage)> + '_ {
     incident.timeline.iter().filter_map(|entry| {
-        let (user, contact_method, channel, outcome) = match &entry.what {
+        let (recipient, contact_method, channel, outcome) = match &entry.what {
             LogEntryKind::Notified { user, channel, contact_method, outcome } => {
-                (*user, *contact_method, channel, outcome)
+                (Recipient::User(*user), Some(*contact_method), channel, outcome)
             }
             LogEntryKind::Informed { to: Audience::TeamChannel { id, .. }, channel, outcome } => {
-                (UserId::from(*id), ContactMethodId::from(*id), channel, outcome)
+                (Recipient::TeamChannel(*id), None, channel, outcome)
             }
             _ => return None,
         };
         let NotifyOutcome::Sent { receipt } = outcome else { return None };
-        let sent = SentMessage { user, contact_method, sent_at: entry.at, incidents: vec![incident.number] };
+        let sent =
+            SentMessage { recipient, contact_method, sent_at: entry.at, incidents: vec![incident.number] };
         Some(((*channel, Arc::clone(receipt)), sent))
     })
 }
@@ -209,27 +212,27 @@ fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
     let context = MessageContext { keyring: &deps.keyring, links: &deps.links };
     // Only new messages have ids.
     let id = NotificationId::new(PageId::new(0, 0), 0);
-    let blank = |to: Recipient| to.blank_message(id, &deps.links, deps.clock.now());
-    if let Some(team) = Recipient::of_object(state, sent.user, &deps.keyring).ok()? {
+    let blank = |to: Addressee| to.blank_message(id, &deps.links, deps.clock.now());
+    let (Recipient::User(user), Some(contact_method)) = (sent.recipient, sent.contact_method) else {
+        let team = Addressee::of_object(state, sent.recipient, &deps.keyring).ok()??;
         let about = sent.incidents.iter().filter_map(|number| {
             let needed =
                 Needed { id, incident: state.incidents.get(number).cloned(), purpose: Purpose::Post };
-            compose::about(state, &needed, sent.user, (id_key, &pass), &context)
+            compose::about(state, &needed, sent.recipient, (id_key, &pass), &context)
         });
         return Some(Message { about: about.collect(), ..blank(team) });
-    }
-    let user = state.users.get(&sent.user)?;
+    };
+    let user = state.users.get(&user)?;
     let token = |incidents| {
-        let grant = AnswerGrant { contact_method: sent.contact_method, incidents, sent_at: sent.sent_at };
+        let grant = AnswerGrant { contact_method, incidents, sent_at: sent.sent_at };
         deps.keyring.sign_answer(&grant)
     };
-    let address =
-        user.contact_method(sent.contact_method).map(|it| deps.keyring.open(&user.key, &it.address));
+    let address = user.contact_method(contact_method).map(|it| deps.keyring.open(&user.key, &it.address));
     let address = address.transpose().ok()??;
     // Whoever only subscribes to status updates has no say in the incident, and keeps their text.
     let responds = |number: &&IncidentNumber| {
         let incident = state.incidents.get(*number);
-        incident.is_some_and(|incident| has_responded(incident, sent.user))
+        incident.is_some_and(|incident| has_responded(incident, user.id))
     };
     let incidents: Vec<_> = sent.incidents.iter().filter(responds).copied().collect();
     if incidents.is_empty() {
@@ -238,11 +241,11 @@ fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
     let about = incidents.iter().filter_map(|number| {
         let incident = Arc::clone(state.incidents.get(number)?);
         let explanation = why::status(state, &incident);
-        let is_asked = |it: &Responder| it.user == sent.user && it.reply == Reply::Pending;
+        let is_asked = |it: &Responder| it.user == user.id && it.reply == Reply::Pending;
         let is_responder = incident.responders.iter().any(is_asked);
         let purpose = if is_responder { Purpose::Responder } else { Purpose::Triggered };
         let needed = Needed { id, incident: Some(incident), purpose };
-        let mut about = compose::about(state, &needed, sent.user, (id_key, &pass), &context)?;
+        let mut about = compose::about(state, &needed, sent.recipient, (id_key, &pass), &context)?;
         about.explanation = explanation.or(about.explanation);
         about.answer_url = Some(deps.links.answer(&token(vec![*number])));
         Some(about)
@@ -250,7 +253,7 @@ fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
     Some(Message {
         token: Some(token(incidents.clone())),
         about: about.collect(),
-        ..blank(Recipient::of_user(user, address))
+        ..blank(Addressee::of_user(user, address))
     })
 }
 

@@ -7,14 +7,19 @@ use pd_domain::incident::{Agent, EscalateReason, Incident, LogEntry, LogEntryKin
 use pd_domain::incidents::state::State;
 use pd_domain::purpose::Purpose;
 
-/// Why the user is notified, as a sentence, where that is not obvious.
-pub(super) fn why(state: &State, purpose: Purpose, incident: &Incident, user: UserId) -> Option<String> {
+/// Why a message is sent, as a sentence, where that is not obvious. `user`: its recipient, if that is one.
+pub(super) fn why(
+    state: &State,
+    purpose: Purpose,
+    incident: &Incident,
+    user: Option<UserId>,
+) -> Option<String> {
     let with = |text: &str| if text.is_empty() { String::new() } else { format!(": {text}") };
     Some(match purpose {
         Purpose::Escalated | Purpose::Reminder if urgency_was_raised(incident) => {
             "its urgency was raised: an event was worse than all before".to_owned()
         }
-        Purpose::Triggered | Purpose::Escalated => on_call(state, incident, user)?,
+        Purpose::Triggered | Purpose::Escalated => on_call(state, incident, user?)?,
         Purpose::Event(_) | Purpose::Ping | Purpose::Shift(_) => return None,
         Purpose::StatusChange | Purpose::Post => {
             status(state, incident).or_else(|| awaited(state, incident))?
@@ -24,7 +29,7 @@ pub(super) fn why(state: &State, purpose: Purpose, incident: &Incident, user: Us
         Purpose::Reopened => "it had been resolved, and triggered again".to_owned(),
         Purpose::Reminder => "it is acknowledged, and still open".to_owned(),
         Purpose::Responder => {
-            let asked = incident.responders.iter().find(|known| known.user == user)?;
+            let asked = incident.responders.iter().find(|known| Some(known.user) == user)?;
             format!("{} asks for your help{}", agent_name(state, asked.requested_by), with(&asked.message))
         }
         Purpose::StatusUpdate { entry } => {

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use pd_base::ids::Ids;
 use pd_domain::command::{Operation, ResealedKey};
 use pd_domain::format;
-use pd_domain::id::UserId;
 use pd_domain::incidents::state::State;
 use pd_pipeline::ingest::CommandIntake;
 use tokio::sync::watch;
@@ -52,14 +51,13 @@ pub(crate) async fn reseal_user_keys(
     if format::refusal(state.format, 3).is_some() {
         return;
     }
-    let users = state.users.values().map(|user| (user.id, &user.key));
-    let others = state.subscribers().map(|(id, subscriber)| (UserId::from(id), &subscriber.endpoint().key));
+    let users = state.users.values().map(|user| (user.id.object_id(), &user.key));
+    let others = state.subscribers().map(|(id, subscriber)| (id, &subscriber.endpoint().key));
     let integrations = state.services.values().flat_map(|service| &service.integrations);
-    let signed =
-        integrations.filter_map(|it| Some((UserId::from(it.id.object_id()), &it.secret.as_ref()?.key)));
-    let renewed = users.chain(others).chain(signed).filter_map(|(user, key)| {
+    let signed = integrations.filter_map(|it| Some((it.id.object_id(), &it.secret.as_ref()?.key)));
+    let renewed = users.chain(others).chain(signed).filter_map(|(owner, key)| {
         let after = data_dir.keyring.reseal(key, ids).ok()??;
-        Some(ResealedKey { user, before: key.clone(), after })
+        Some(ResealedKey { owner, before: key.clone(), after })
     });
     let renewed: Vec<ResealedKey> = renewed.collect();
     for some in renewed.chunks(USERS_AT_ONCE) {

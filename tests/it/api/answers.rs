@@ -361,8 +361,8 @@ async fn send_texts(world: &Fixture, sent: &[(&str, u64, u64)]) {
     for (n, (receipt, number, seconds)) in (0..).zip(sent.iter().copied()) {
         world.notify(notify::Fact::NotificationEnded {
             id: NotificationId::new(PageId::new(0, 1000 + n), 0),
-            number: IncidentNumber::new(number),
-            user: eve.id,
+            number: Some(IncidentNumber::new(number)),
+            recipient: eve.id.into(),
             channel: Channel::Sms,
             contact_method: method,
             outcome: NotifyOutcome::Sent { receipt: receipt.into() },

@@ -85,16 +85,16 @@ pub(super) fn notify_state(world: &World) -> State {
             state = decide(&state, &[Input::Incidents(fact.clone()), capacity], *at).state;
             continue;
         };
-        let pages = state.pages_of(*number).filter(|page| state.pages[page].user == *user);
+        let pages = state.pages_of(Some(*number)).filter(|page| state.pages[page].is_for(*user));
         let open: Vec<_> = pages.flat_map(|page| state.pages[&page].open_ids(page)).collect();
         let is_ended = |id: &NotificationId| state.notifications[id].contact.id == *contact_method;
         if let Some(id) = open.into_iter().find(is_ended) {
-            let (number, user, channel) = (*number, *user, *channel);
+            let (number, recipient, channel) = (Some(*number), (*user).into(), *channel);
             let (contact_method, outcome, at) = (*contact_method, outcome.clone(), *at);
             let ended = notify::Fact::NotificationEnded {
                 id,
                 number,
-                user,
+                recipient,
                 channel,
                 contact_method,
                 outcome,

@@ -1,4 +1,4 @@
-//! What came of the latest messages to a contact method or a team channel.
+//! What came of the latest messages to a contact method, a team channel or a subscription.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,9 +6,11 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 
 use super::draft::Draft;
-use crate::id::{ContactMethodId, UserId};
+use super::publish;
+use crate::id::ContactMethodId;
 use crate::incident::NotifyOutcome;
 use crate::incidents::fact::Fact;
+use crate::recipient::Recipient;
 use crate::team_channel::TeamChannel;
 use crate::user::{CONTACT_HEALTH_FORMAT, ContactHealth, ContactMethod};
 
@@ -28,21 +30,28 @@ pub(super) enum Recorded {
 
 pub(super) fn record_outcome(
     draft: &mut Draft,
-    (user, id): (UserId, ContactMethodId),
+    (recipient, id): (Recipient, ContactMethodId),
     outcome: &NotifyOutcome,
     recorded: Recorded,
 ) {
     let (now, format) = (draft.now, draft.state.format);
-    if let Some(team) = draft.state.team_channels.get(&user.object_id())
-        && let Some(health) = changed(&team.health, outcome, recorded, now)
-    {
-        return draft.emit(Fact::ObjectSaved(TeamChannel { health, ..(**team).clone() }.stored()));
-    }
-    let method = draft.state.users.get(&user).and_then(|user| user.contact_method(id));
-    let Some(method) = method.filter(|_| format >= CONTACT_HEALTH_FORMAT) else { return };
-    if let Some(health) = changed(&method.health, outcome, recorded, now) {
-        let method = Box::new(ContactMethod { health, ..method.clone() });
-        draft.emit(Fact::ContactMethodSet { user, method });
+    match recipient {
+        Recipient::User(user) => {
+            let method = draft.state.users.get(&user).and_then(|user| user.contact_method(id));
+            let Some(method) = method.filter(|_| format >= CONTACT_HEALTH_FORMAT) else { return };
+            if let Some(health) = changed(&method.health, outcome, recorded, now) {
+                let method = Box::new(ContactMethod { health, ..method.clone() });
+                draft.emit(Fact::ContactMethodSet { user, method });
+            }
+        }
+        Recipient::TeamChannel(id) => {
+            if let Some(team) = draft.state.team_channels.get(&id)
+                && let Some(health) = changed(&team.health, outcome, recorded, now)
+            {
+                draft.emit(Fact::ObjectSaved(TeamChannel { health, ..(**team).clone() }.stored()));
+            }
+        }
+        Recipient::Subscription(id) => publish::record_outcome(draft, id, outcome),
     }
 }
 

@@ -10,6 +10,7 @@ use crate::incident::{Incident, LogEntry, LogEntryKind, Status};
 use crate::incidents::fact::Fact;
 use crate::incidents::state::State;
 use crate::purpose::{Audience, Purpose};
+use crate::recipient::Recipient;
 use crate::user::Occasion;
 
 pub(super) fn decide(draft: &mut Draft, before: &State) {
@@ -90,10 +91,13 @@ fn tell_users(draft: &mut Draft, old: &Incident, new: &Incident) {
     }
 }
 
-/// Whom the notify stage means by this id; `None`: they were deleted.
-pub(super) fn audience(state: &State, id: UserId) -> Option<Audience> {
-    match state.team_channels.get(&id.object_id()) {
-        Some(team) => Some(Audience::TeamChannel { id: team.id, name: team.name.clone() }),
-        None => state.users.contains_key(&id).then_some(Audience::User(id)),
+/// The recipient as timelines name it; `None`: it was deleted, or timelines do not show it.
+pub(super) fn audience(state: &State, recipient: Recipient) -> Option<Audience> {
+    match recipient {
+        Recipient::User(id) => state.users.contains_key(&id).then_some(Audience::User(id)),
+        Recipient::TeamChannel(id) => {
+            Some(Audience::TeamChannel { id, name: state.team_channels.get(&id)?.name.clone() })
+        }
+        Recipient::Subscription(_) => None,
     }
 }

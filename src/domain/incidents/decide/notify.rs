@@ -2,68 +2,65 @@
 
 use super::contact_method::{Recorded, record_outcome};
 use super::draft::Draft;
-use super::{escalation, information, publish};
+use super::{escalation, information};
 use crate::id::IncidentNumber;
 use crate::incident::{PageId, PageState, UnreachedReason};
 use crate::incidents::fact::Fact;
 use crate::notify;
 use crate::purpose::Purpose;
+use crate::recipient::Recipient;
 use crate::responder::Reply;
-use crate::user::Channel;
 
 pub(super) fn decide(draft: &mut Draft, fact: &notify::Fact) {
-    match fact {
-        notify::Fact::NotificationEnded { user, channel: Channel::Subscription, outcome, .. } => {
-            publish::record_outcome(draft, user.object_id(), outcome);
-        }
+    match *fact {
         notify::Fact::NotificationEnded {
             number,
-            user,
+            recipient,
             channel,
             contact_method,
-            outcome,
+            ref outcome,
             informs,
             at,
             id: _,
         } => {
+            let recipient = Recipient::of(recipient, channel, contact_method);
             // A test is about no incident.
-            let is_test = *number == IncidentNumber::default();
-            let recorded = if is_test { Recorded::Always } else { Recorded::News };
-            record_outcome(draft, (*user, *contact_method), outcome, recorded);
-            if draft.incident(*number).is_none() {
+            let recorded = if number.is_none() { Recorded::Always } else { Recorded::News };
+            record_outcome(draft, (recipient, contact_method), outcome, recorded);
+            if matches!(recipient, Recipient::Subscription(_)) {
                 return;
             }
-            draft.flush_repeats(*number);
-            if *informs {
-                if let Some(to) = information::audience(&draft.state, *user) {
-                    let (number, channel, outcome, at) = (*number, *channel, outcome.clone(), *at);
+            let Some(number) = number.filter(|number| draft.incident(*number).is_some()) else { return };
+            draft.flush_repeats(number);
+            let outcome = outcome.clone();
+            if informs {
+                if let Some(to) = information::audience(&draft.state, recipient) {
                     draft.emit(Fact::InformationNoted { number, to, channel, outcome, at });
                 }
-                return;
+            } else if let Recipient::User(user) = recipient {
+                draft.emit(Fact::NotificationNoted { number, user, channel, contact_method, outcome, at });
             }
-            draft.emit(Fact::NotificationNoted {
-                number: *number,
-                user: *user,
-                channel: *channel,
-                contact_method: *contact_method,
-                outcome: outcome.clone(),
-                at: *at,
-            });
         }
-        notify::Fact::NotificationsCancelled { ids, number, user, reason, at } => {
-            if draft.incident(*number).is_none() {
-                return;
-            }
-            draft.flush_repeats(*number);
+        notify::Fact::NotificationsCancelled { ref ids, number, recipient, reason, at } => {
+            let Some(number) = number.filter(|number| draft.incident(*number).is_some()) else { return };
+            draft.flush_repeats(number);
             let count = u32::try_from(ids.len()).unwrap_or(u32::MAX);
-            let (number, user, reason, at) = (*number, *user, *reason, *at);
+            // Messages to others are cancelled only when their incident is in the archive.
+            let user = recipient.assume_user();
             draft.emit(Fact::CancellationNoted { number, user, count, reason, at });
         }
-        notify::Fact::PageSettled { number, page, reached, purpose, .. } if purpose.escalates() => {
-            settle_page(draft, *number, *page, *reached);
+        notify::Fact::PageSettled { number: Some(number), page, reached, purpose, .. }
+            if purpose.escalates() =>
+        {
+            settle_page(draft, number, page, reached);
         }
-        notify::Fact::PageSettled { number, reached: false, purpose: Purpose::Responder, .. } => {
-            unreached_responder(draft, *number);
+        notify::Fact::PageSettled {
+            number: Some(number),
+            reached: false,
+            purpose: Purpose::Responder,
+            ..
+        } => {
+            unreached_responder(draft, number);
         }
         notify::Fact::PageSettled { .. } => {}
         notify::Fact::PagePlanned(_)

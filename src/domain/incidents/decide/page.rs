@@ -4,11 +4,12 @@ use pd_base::time::Timestamp;
 
 use super::draft::Draft;
 use super::escalation;
-use crate::id::{ContactMethodId, IncidentNumber, ServiceId, UserId};
+use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{Incident, LevelPage, PageState, UnreachedReason};
 use crate::incidents::fact::{Fact, PageContact, PageStep, UserPaged};
 use crate::incidents::state::State;
 use crate::purpose::Purpose;
+use crate::recipient::Recipient;
 use crate::team_channel::TeamChannel;
 use crate::user::{ContactMethod, NotificationRule, Occasion, Urgency, User};
 
@@ -92,9 +93,9 @@ fn plan(draft: &Draft, incident: &Incident, user: &User, purpose: Purpose) -> Op
     let spare = user.contact_methods.iter().filter(|method| !used(method.id)).map(page_contact).collect();
     Some(UserPaged {
         page: draft.next_page_id(),
-        number: incident.number,
-        service: incident.service,
-        user: user.id,
+        number: Some(incident.number),
+        source: incident.service.object_id().into(),
+        recipient: user.id.into(),
         urgency: incident.urgency,
         purpose,
         at: draft.now,
@@ -113,23 +114,23 @@ pub(super) fn tell_user(
     by: impl Fn(&ContactMethod) -> bool,
 ) {
     let contacts = user.contact_methods.iter().filter(|method| by(method)).map(page_contact).collect();
-    tell(draft, user.id, contacts, about, purpose);
+    tell(draft, Recipient::User(user.id), contacts, about, purpose);
 }
 
-/// For the notify stage, a team channel is a user with one contact method; both have its id.
 pub(super) fn tell_team(draft: &mut Draft, to: &TeamChannel, about: Option<&Incident>, purpose: Purpose) {
+    let recipient = Recipient::TeamChannel(to.id);
     let contact = PageContact {
-        id: ContactMethodId::from(to.id),
+        id: recipient.id().only_contact_method(),
         channel: to.channel,
         address: to.endpoint.address.clone(),
         secret: None,
     };
-    tell(draft, UserId::from(to.id), vec![contact], about, purpose);
+    tell(draft, recipient, vec![contact], about, purpose);
 }
 
 fn tell(
     draft: &mut Draft,
-    user: UserId,
+    to: Recipient,
     contacts: Vec<PageContact>,
     about: Option<&Incident>,
     purpose: Purpose,
@@ -139,9 +140,9 @@ fn tell(
     }
     let paged = UserPaged {
         page: draft.next_page_id(),
-        number: about.map(|incident| incident.number).unwrap_or_default(),
-        service: about.map_or(ServiceId::from(user.object_id()), |incident| incident.service),
-        user,
+        number: about.map(|incident| incident.number),
+        source: about.map_or(to.id().object_id(), |incident| incident.service.object_id()).into(),
+        recipient: to.id(),
         urgency: about.map_or(Urgency::High, |incident| incident.urgency),
         purpose,
         at: draft.now,

@@ -3,10 +3,10 @@
 use imbl::ordmap::DiffItem;
 
 use super::draft::Draft;
-use crate::id::{IncidentNumber, ObjectId, TeamId};
+use crate::id::{ObjectId, TeamId};
 use crate::incident::NotifyOutcome;
 use crate::incident_event::IncidentEvent;
-use crate::incidents::fact::Fact;
+use crate::incidents::fact::{Fact, PublishedEvent};
 use crate::incidents::state::State;
 use crate::purpose::Purpose;
 use crate::subscriber::Subscriber;
@@ -34,7 +34,7 @@ pub(super) fn decide(draft: &mut Draft, before: &State) {
         for event in IncidentEvent::since(old, new) {
             let wants = |(_, it): &&(ObjectId, &dyn Subscriber)| it.wants(event.what, new, &teams);
             let to: Vec<ObjectId> = subscribers.iter().filter(wants).map(|(id, _)| *id).collect();
-            let event = (new.number, Purpose::Event(event));
+            let event = PublishedEvent(Some(new.number), Purpose::Event(event));
             match published.last_mut() {
                 Some((same, events)) if *same == to => events.push(event),
                 Some(_) | None => published.push((to, vec![event])),
@@ -51,7 +51,7 @@ pub(super) fn ping(draft: &mut Draft, to: ObjectId) {
     if let Some(team) = draft.state.team_channels.get(&to).cloned() {
         return super::page::tell_team(draft, &team, None, Purpose::Ping);
     }
-    let (to, events) = (vec![to], vec![(IncidentNumber::default(), Purpose::Ping)]);
+    let (to, events) = (vec![to], vec![PublishedEvent(None, Purpose::Ping)]);
     draft.emit(Fact::EventsPublished { to, events, first: draft.next_page_id(), at: draft.now });
 }
 

@@ -183,17 +183,19 @@ pub(super) fn assign_by_hand(incident: &mut Incident, by: Agent, users: &[UserId
 
 pub(super) fn record_page(state: &mut State, paged: &UserPaged) {
     state.pages_total = state.pages_total.max(paged.page.n());
-    change(state, paged.number, paged.at, |incident| {
+    let Some(number) = paged.number else { return };
+    change(state, number, paged.at, |incident| {
         if !paged.purpose.escalates() {
             return;
         }
+        let user = paged.recipient.assume_user();
         incident.escalation.pages.push(LevelPage {
             id: paged.page,
-            user: paged.user,
+            user,
             state: PageState::Pending,
             at: Some(paged.at),
         });
-        if let Some(unsure) = incident.escalation.unsure.iter_mut().find(|known| known.user == paged.user) {
+        if let Some(unsure) = incident.escalation.unsure.iter_mut().find(|known| known.user == user) {
             unsure.again = true;
         }
     });

@@ -121,7 +121,7 @@ fn at_the_end_of_a_shift(story: &str, by: &str, then: &str) -> (String, World) {
     evolve(&mut world.state, &acknowledged);
     let facts = world.wait_until(end);
     let paged = facts.iter().filter_map(|(_, fact)| match fact {
-        Fact::UserPaged(paged) => Some(world.name(paged.user).to_owned()),
+        Fact::UserPaged(paged) => Some(world.name(paged.recipient.assume_user()).to_owned()),
         _ => None,
     });
     (paged.collect::<Vec<_>>().join(","), world)

@@ -86,7 +86,7 @@ impl Installation {
     }
 
     fn accept(&mut self, id: NotificationId) -> String {
-        let user = self.world.name(self.notify.pages[&id.page()].user).to_owned();
+        let user = self.world.name(self.notify.pages[&id.page()].recipient.assume_user()).to_owned();
         self.sent.push((user, self.notify.notifications[&id].contact.channel));
         format!("message {}", self.sent.len() - 1)
     }

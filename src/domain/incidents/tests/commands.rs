@@ -78,7 +78,7 @@ fn an_installation_is_founded_once_and_its_first_event_pages() {
     };
     event.routing_key = RoutingKey::from_random([1; 16]);
     let facts = world.decide(&[Input::Event(event)]);
-    assert!(facts.iter().any(|fact| matches!(fact, Fact::UserPaged(paged) if paged.user == eve)));
+    assert!(facts.iter().any(|fact| matches!(fact, Fact::UserPaged(paged) if paged.recipient == eve.into())));
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn another_policy_begins_at_its_first_level() {
     let facts = world.decide(&[input]);
     let cid = world.user("cid");
     assert!(
-        facts.iter().any(|fact| matches!(fact, Fact::UserPaged(paged) if paged.user == cid)),
+        facts.iter().any(|fact| matches!(fact, Fact::UserPaged(paged) if paged.recipient == cid.into())),
         "{facts:?}"
     );
     assert_eq!(world.state.incidents[&IncidentNumber::new(1)].policy, policy);
@@ -260,7 +260,7 @@ fn poison_is_kept_and_pages() {
     };
     let paged = |facts: &[Fact]| {
         let user = |fact: &Fact| match fact {
-            Fact::UserPaged(paged) => Some(paged.user),
+            Fact::UserPaged(paged) => Some(paged.recipient.assume_user()),
             _ => None,
         };
         facts.iter().filter_map(user).collect::<Vec<_>>()

@@ -59,8 +59,8 @@ fn end(world: &mut World, id: ContactMethodId, number: u64, outcome: NotifyOutco
     let channel = world.state.users[&user].contact_method(id).unwrap().channel;
     let input = Input::Notify(notify::Fact::NotificationEnded {
         id: NotificationId::new(PageId::new(0, 1), 0),
-        number: IncidentNumber::new(number),
-        user,
+        number: (number > 0).then_some(IncidentNumber::new(number)),
+        recipient: user.into(),
         channel,
         contact_method: id,
         outcome,
@@ -77,7 +77,7 @@ fn each_result_of_a_test_is_recorded() {
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     assert_done(&mut world, Operation::TestContactMethods { user: ann });
     let test = last_test(&world);
-    assert_eq!((test.number, test.user), (IncidentNumber::new(0), ann));
+    assert_eq!((test.number, test.recipient), (None, ann.into()));
     assert_eq!(test.steps.iter().map(|step| step.contact.id).collect::<Vec<_>>(), [mail, sms]);
     assert!(test.steps.iter().all(|step| step.due == world.now));
 

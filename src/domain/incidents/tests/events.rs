@@ -120,7 +120,7 @@ fn save(id: Option<ObjectId>, it: WebhookSubscription) -> Operation {
 fn published(facts: &[Fact]) -> Vec<(Vec<ObjectId>, Vec<Purpose>)> {
     let of = |fact: &Fact| match fact {
         Fact::EventsPublished { to, events, .. } => {
-            Some((to.clone(), events.iter().map(|(_, purpose)| *purpose).collect()))
+            Some((to.clone(), events.iter().map(|event| event.1).collect()))
         }
         _ => None,
     };

@@ -94,11 +94,17 @@ fn told(world: &mut World) -> String {
         let Fact::UserPaged(page) = fact else { return None };
         Some(match page.purpose {
             Purpose::Shift(it) => {
-                format!("{}h {} {:?} {}h", hours(at), world.name(page.user), it.kind, hours(it.at))
+                format!(
+                    "{}h {} {:?} {}h",
+                    hours(at),
+                    world.name(page.recipient.assume_user()),
+                    it.kind,
+                    hours(it.at)
+                )
             }
-            Purpose::Post => format!("post {}", world.state.team_channels[&page.user.object_id()].name),
-            Purpose::StatusChange => format!("tell {}", world.name(page.user)),
-            _ => format!("page {}", world.name(page.user)),
+            Purpose::Post => format!("post {}", world.state.team_channels[&page.recipient.object_id()].name),
+            Purpose::StatusChange => format!("tell {}", world.name(page.recipient.assume_user())),
+            _ => format!("page {}", world.name(page.recipient.assume_user())),
         })
     });
     all.collect::<Vec<_>>().join(", ")

@@ -57,8 +57,8 @@ pub(super) fn settle(
         };
         inputs.push(Input::Notify(notify::Fact::NotificationEnded {
             id: NotificationId::new(page.id, 0),
-            number,
-            user: page.user,
+            number: Some(number),
+            recipient: page.user.into(),
             channel: method.channel,
             contact_method: method.id,
             outcome,
@@ -68,7 +68,7 @@ pub(super) fn settle(
     }
     let at = world.now;
     inputs.push(Input::Notify(notify::Fact::PageSettled {
-        number,
+        number: Some(number),
         page: page.id,
         reached,
         unknown,

@@ -313,8 +313,8 @@ fn page(world: &World, n: u64, fate: &str) -> Vec<Input> {
     vec![
         Input::Notify(notify::Fact::NotificationEnded {
             id: NotificationId::new(page, 0),
-            number,
-            user,
+            number: Some(number),
+            recipient: user.into(),
             channel: method.channel,
             contact_method: method.id,
             outcome,
@@ -322,7 +322,7 @@ fn page(world: &World, n: u64, fate: &str) -> Vec<Input> {
             informs: false,
         }),
         Input::Notify(notify::Fact::PageSettled {
-            number,
+            number: Some(number),
             page,
             reached,
             unknown,
@@ -379,7 +379,7 @@ fn describe_fact(world: &World, fact: &Fact) -> Option<String> {
                 Purpose::StatusUpdate { .. } => "tell",
                 _ => "page",
             };
-            format!("{what} {}{low}{again}", world.name(paged.user))
+            format!("{what} {}{low}{again}", world.name(paged.recipient.assume_user()))
         }
         Fact::IncidentSnoozed { number, until, .. } => {
             format!("{number:?} snoozed until {}", since_start(*until))

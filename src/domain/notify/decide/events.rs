@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::Draft;
 use super::outcomes::failed;
-use crate::id::{ContactMethodId, IncidentNumber, ObjectId, ServiceId, UserId};
+use crate::id::{IncidentNumber, ObjectId, RecipientId};
 use crate::incident::PageId;
-use crate::incidents::fact::{PageContact, PageStep, UserPaged};
+use crate::incidents::fact::{PageContact, PageStep, PublishedEvent, UserPaged};
 use crate::notify::limits::{EVENTS_WAITING_MAX, MAIL_RETRY_AGE_MAX};
 use crate::notify::state::{Notification, Page};
 use crate::notify::{Fact, NotificationId};
@@ -17,30 +17,32 @@ use crate::user::{Channel, Urgency};
 
 impl Draft {
     /// Plans a message to each object about each event. `first` names the first one.
-    pub(super) fn plan_events(
-        &mut self,
-        to: &[ObjectId],
-        events: &[(IncidentNumber, Purpose)],
-        first: PageId,
-    ) {
-        let messages = events.iter().flat_map(|event| to.iter().map(move |to| (*event, *to)));
-        for (n, ((number, purpose), to)) in (first.n()..).zip(messages) {
+    pub(super) fn plan_events(&mut self, to: &[ObjectId], events: &[PublishedEvent], first: PageId) {
+        let messages =
+            events.iter().flat_map(|event| to.iter().map(move |to| (*event, RecipientId::from(*to))));
+        for (n, (PublishedEvent(number, purpose), to)) in (first.n()..).zip(messages) {
             self.plan_event(PageId::new(first.epoch(), n), number, purpose, to);
         }
     }
 
-    fn plan_event(&mut self, page: PageId, number: IncidentNumber, purpose: Purpose, to: ObjectId) {
+    fn plan_event(
+        &mut self,
+        page: PageId,
+        number: Option<IncidentNumber>,
+        purpose: Purpose,
+        to: RecipientId,
+    ) {
         let contact = contact(to);
         let queue = self.state.queues.get(&(contact.channel, contact.id));
         let waiting = queue.map_or(0, |queue| queue.ordinary.waiting.len());
-        let is_next = self.events_to(number, UserId::from(to)).next().is_none();
+        let is_next = self.events_to(number, to).next().is_none();
         // The one before is given up by then.
         let due = if is_next { self.now } else { self.now.plus(2 * MAIL_RETRY_AGE_MAX) };
         self.plan(&UserPaged {
             page,
             number,
-            service: ServiceId::from(to),
-            user: UserId::from(to),
+            source: to.object_id().into(),
+            recipient: to,
             urgency: Urgency::High,
             purpose,
             at: self.now,
@@ -59,7 +61,7 @@ impl Draft {
         if ended.purpose.is_for_user() {
             return;
         }
-        let next = self.events_to(ended.number, ended.user).next();
+        let next = self.events_to(ended.number, ended.recipient).next();
         let waits = |message: &Notification| message.first_tried.is_none() && message.due > self.now;
         if let Some(id) = next.filter(|(_, message)| waits(message)).map(|(id, _)| id) {
             self.emit(Fact::NotificationAdvanced { id, due: self.now });
@@ -69,18 +71,18 @@ impl Draft {
     /// The open messages to an object about events of this incident, in order.
     fn events_to(
         &self,
-        number: IncidentNumber,
-        to: UserId,
+        number: Option<IncidentNumber>,
+        to: RecipientId,
     ) -> impl Iterator<Item = (NotificationId, &Notification)> {
         let pages = self.state.pages_of(number).filter(move |id| {
-            self.state.pages.get(id).is_some_and(|page| page.user == to && !page.purpose.is_for_user())
+            self.state.pages.get(id).is_some_and(|page| page.recipient == to && !page.purpose.is_for_user())
         });
         pages.flat_map(|id| self.open_messages(id))
     }
 }
 
 /// Addresses are read when a message is sent.
-fn contact(to: ObjectId) -> PageContact {
+fn contact(to: RecipientId) -> PageContact {
     let address = Sealed { text: "".into(), fingerprint: "".into() };
-    PageContact { id: ContactMethodId::from(to), channel: Channel::Subscription, address, secret: None }
+    PageContact { id: to.only_contact_method(), channel: Channel::Subscription, address, secret: None }
 }

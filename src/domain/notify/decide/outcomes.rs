@@ -148,13 +148,13 @@ impl Draft {
     fn end(&mut self, id: NotificationId, outcome: NotifyOutcome) {
         let Some(message) = self.state.notifications.get(&id) else { return };
         let Some(page) = self.state.pages.get(&id.page()).cloned() else { return };
-        let (number, user, at) = (page.number, page.user, self.now);
+        let (number, recipient, at) = (page.number, page.recipient, self.now);
         let (channel, contact_method) = (message.contact.channel, message.contact.id);
         let informs = page.purpose.informs();
         self.emit(Fact::NotificationEnded {
             id,
             number,
-            user,
+            recipient,
             channel,
             contact_method,
             outcome,

@@ -31,7 +31,8 @@ impl Draft {
                 self.cancel_incident(*number, CancelReason::Resolved, |page| page.purpose.asks());
             }
             Said::IncidentAssigned { number, users, .. } => {
-                let other = |page: &Page| page.purpose.escalates() && !users.contains(&page.user);
+                let other =
+                    |page: &Page| page.purpose.escalates() && !users.iter().any(|user| page.is_for(*user));
                 self.cancel_incident(*number, CancelReason::Reassigned, other);
             }
             Said::IncidentRestored { number, .. } => {
@@ -42,7 +43,7 @@ impl Draft {
                 self.cancel_incident(*number, *reason, |page| page.purpose.escalates());
             }
             Said::ResponderReplied { number, user, .. } => {
-                let asked = |page: &Page| page.purpose == Purpose::Responder && page.user == *user;
+                let asked = |page: &Page| page.purpose == Purpose::Responder && page.is_for(*user);
                 self.cancel_incident(*number, CancelReason::Answered, asked);
             }
             Said::DeliveryFailed { number, user, receipt, .. } => {
@@ -73,9 +74,10 @@ impl Draft {
     fn delivery_failed(&mut self, number: IncidentNumber, user: UserId, receipt: &Arc<str>) {
         let awaits = |page: &Arc<Page>| {
             let awaited = |it: &AwaitedReport| it.receipt == *receipt && it.until > self.now;
-            page.user == user && page.awaiting.iter().any(awaited)
+            page.is_for(user) && page.awaiting.iter().any(awaited)
         };
-        let pages = self.state.pages_of(number).filter(|id| self.state.pages.get(id).is_some_and(awaits));
+        let pages =
+            self.state.pages_of(Some(number)).filter(|id| self.state.pages.get(id).is_some_and(awaits));
         for page in pages.collect::<Vec<_>>() {
             self.emit(Fact::DeliveryFailed { page, receipt: Arc::clone(receipt) });
             if page.epoch() < self.state.epoch {
@@ -89,7 +91,7 @@ impl Draft {
     }
 
     fn cancel_incident(&mut self, number: IncidentNumber, why: CancelReason, of: impl Fn(&Page) -> bool) {
-        let pages: Vec<_> = self.state.pages_of(number).collect();
+        let pages: Vec<_> = self.state.pages_of(Some(number)).collect();
         for id in pages {
             if self.state.pages.get(&id).is_some_and(|page| of(page)) {
                 self.cancel(id, why, |_| true);
@@ -101,7 +103,7 @@ impl Draft {
     /// Cancels notifications to contact methods of a user. Searches all pages: users and contact methods are rarely
     /// deleted.
     fn cancel_contacts(&mut self, user: UserId, which: impl Fn(ContactMethodId) -> bool) {
-        let pages = self.state.pages.iter().filter(|(_, page)| page.user == user);
+        let pages = self.state.pages.iter().filter(|(_, page)| page.is_for(user));
         let pages: Vec<_> = pages.map(|(id, _)| *id).collect();
         for id in pages {
             self.cancel(id, CancelReason::ContactRemoved, &which);
@@ -141,8 +143,8 @@ impl Draft {
     /// Records that notifications of a page were not needed.
     fn emit_cancelled(&mut self, page: PageId, ids: Vec<NotificationId>, reason: CancelReason) {
         let Some(page) = self.state.pages.get(&page).filter(|_| !ids.is_empty()).cloned() else { return };
-        let (number, user) = (page.number, page.user);
-        self.emit(Fact::NotificationsCancelled { ids, number, user, reason, at: self.now });
+        let (number, recipient) = (page.number, page.recipient);
+        self.emit(Fact::NotificationsCancelled { ids, number, recipient, reason, at: self.now });
         self.send_next_event(&page);
     }
 

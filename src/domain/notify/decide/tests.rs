@@ -13,7 +13,7 @@ use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use super::{Decision, decide};
-use crate::id::{ContactMethodId, IdKey, IncidentNumber, ObjectId, ServiceId, UserId};
+use crate::id::{ContactMethodId, IdKey, IncidentNumber, ObjectId, PageSourceId, UserId};
 use crate::incident::{Agent, CancelReason, NotifyOutcome, PageId, ResolveReason};
 use crate::incidents::fact::{Fact as Said, PageContact, PageStep, UserPaged};
 use crate::notify::input::{AttemptOutcome, Input};
@@ -35,8 +35,8 @@ fn user(n: u64) -> UserId {
     UserId::from(object(1_000 + n))
 }
 
-fn service(n: u64) -> ServiceId {
-    ServiceId::from(object(2_000 + n))
+fn service(n: u64) -> PageSourceId {
+    PageSourceId::from(object(2_000 + n))
 }
 
 /// A contact method of a user, one per channel.
@@ -63,9 +63,9 @@ fn paged(n: u64, at: Timestamp, steps: &[(u64, Channel)], spare: &[Channel]) -> 
     };
     UserPaged {
         page: page_id(n),
-        number: IncidentNumber::new(n),
-        service: service(n % 10),
-        user: user(of),
+        number: Some(IncidentNumber::new(n)),
+        source: service(n % 10),
+        recipient: user(of).into(),
         urgency: Urgency::High,
         purpose: Purpose::Triggered,
         at,

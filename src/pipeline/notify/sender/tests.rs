@@ -14,7 +14,7 @@ use super::*;
 use crate::notify::transport::{self, Message};
 use pd_base::clock::{Clock, VirtualClock};
 use pd_base::ids::{Ids, SystemIds};
-use pd_domain::id::{ContactMethodId, IdKey, ObjectId, ServiceId};
+use pd_domain::id::{ContactMethodId, IdKey, ObjectId};
 use pd_domain::incident::{CancelReason, Incident, NotifyOutcome, PageId, Status};
 use pd_domain::incidents::fact::{Fact as Said, PageStep, UserPaged};
 use pd_domain::incidents::state::Account;
@@ -202,9 +202,9 @@ impl Bench {
             });
             self.inputs.push(Input::Incidents(Said::UserPaged(Box::new(UserPaged {
                 page: PageId::new(0, n),
-                number: IncidentNumber::new(n),
-                service: ServiceId::from(object(2)),
-                user: user_id(),
+                number: Some(IncidentNumber::new(n)),
+                source: object(2).into(),
+                recipient: user_id().into(),
                 urgency: Urgency::High,
                 purpose: Purpose::Triggered,
                 at: START,
@@ -307,7 +307,9 @@ async fn the_last_look_finds_what_is_not_needed() {
     assert_eq!(told, [vec![2, 4, 5]]);
     let cancelled: Vec<_> = (bench.facts.iter())
         .filter_map(|fact| match fact {
-            Fact::NotificationsCancelled { number, reason, .. } => Some((number.get(), *reason)),
+            Fact::NotificationsCancelled { number: Some(number), reason, .. } => {
+                Some((number.get(), *reason))
+            }
             _ => None,
         })
         .collect();

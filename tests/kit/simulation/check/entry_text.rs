@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use pd_domain::id::IncidentNumber;
 use pd_domain::incidents::fact::{Cause, Fact as Incidents};
 use pd_domain::notify::Fact as Notify;
 use pd_pipeline::stage::{Body, Cursor};
@@ -65,8 +66,8 @@ fn incident_fact(fact: &Incidents) -> String {
             format!(
                 "page {} about #{} to {} by {}",
                 page.page.n(),
-                page.number,
-                page.user.as_str(),
+                page.number.map_or(0, IncidentNumber::get),
+                page.recipient,
                 messages.join(", ")
             )
         }
@@ -90,7 +91,9 @@ fn notify_fact(fact: &Notify) -> String {
         ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
     };
     match fact {
-        Notify::PagePlanned(page) => format!("page {} about #{} planned", page.page.n(), page.number),
+        Notify::PagePlanned(page) => {
+            format!("page {} about #{} planned", page.page.n(), page.number.map_or(0, IncidentNumber::get))
+        }
         Notify::NotificationsClaimed { ids, deadline, .. } => {
             format!("claims notification {} until {}", list(ids), deadline.to_iso_millis())
         }

@@ -50,9 +50,12 @@ impl IncidentChecks {
                 Ok(_) => Some(format!("#{number} enters level {level} although it is acknowledged")),
                 Err(what) => Some(what),
             },
-            Fact::UserPaged(page) => match is_open(state, page.number) {
+            Fact::UserPaged(page) => match page
+                .number
+                .map_or(Err("a page is about no incident".to_owned()), |number| is_open(state, number))
+            {
                 Ok(incident) if incident.status != Status::Triggered => {
-                    Some(format!("somebody is paged about #{} although it is acknowledged", page.number))
+                    Some(format!("somebody is paged about #{} although it is acknowledged", incident.number))
                 }
                 Ok(_) if !self.paged.insert(page.page) => {
                     Some(format!("page {:?} was created twice", page.page))

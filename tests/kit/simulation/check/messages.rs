@@ -19,7 +19,7 @@ use uuid::Uuid;
 #[derive(Clone, Default)]
 pub(super) struct MessageChecks {
     /// The incident and the time of each page.
-    paged: BTreeMap<PageId, (IncidentNumber, Timestamp)>,
+    paged: BTreeMap<PageId, (Option<IncidentNumber>, Timestamp)>,
     planned: BTreeSet<PageId>,
     /// The last claim of each notification by each process.
     claims: BTreeMap<(NotificationId, Uuid), Arc<Claim>>,
@@ -176,7 +176,7 @@ impl MessageChecks {
     /// The claimed notifications that this message contains.
     fn contained_notifications(&self, claim: &Claim, message: &Message) -> Vec<NotificationId> {
         let about = |id: &&NotificationId| {
-            let number = self.paged.get(&id.page()).map(|(number, _)| number);
+            let number = self.paged.get(&id.page()).and_then(|(number, _)| number.as_ref());
             message.about.iter().any(|about| Some(&about.incident.number) == number)
         };
         claim.ids.iter().filter(about).copied().collect()

@@ -11,6 +11,7 @@ use crate::incidents::decide::contact_method::{Recorded, record_outcome};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::decide::shifts;
 use crate::incidents::fact::Fact;
+use crate::recipient::Recipient;
 use crate::responder::Reply;
 use crate::user::{Channel, User};
 
@@ -92,7 +93,7 @@ pub(super) fn report_undelivered(
         }
     }
     if let Some(recorded) = recorded {
-        record_outcome(draft, (user, contact_method), &outcome, recorded);
+        record_outcome(draft, (Recipient::User(user), contact_method), &outcome, recorded);
     }
     Ok(CommandOutput::Changed)
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::check;
 use crate::command::{CommandOutput, Rejection, ResealedKey};
-use crate::id::IntegrationId;
+use crate::id::{IntegrationId, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::service::{Integration, SigningSecret};
@@ -23,19 +23,18 @@ pub(super) fn revoke_links(draft: &mut Draft) -> Result<CommandOutput, Rejection
 /// since several processes may submit the same renewal.
 pub(super) fn renew_user_keys(draft: &mut Draft, keys: &[ResealedKey]) -> Result<CommandOutput, Rejection> {
     for key in keys {
-        let user = draft.state.users.get(&key.user).filter(|user| user.key == key.before);
+        let user = draft.state.users.get(&UserId::from(key.owner)).filter(|user| user.key == key.before);
         if let Some(user) = user {
             let new = User { key: key.after.clone(), ..(**user).clone() };
             draft.emit(Fact::UserUpdated(Box::new(new)));
         }
-        let subscriber =
-            draft.state.subscriber(key.user.object_id()).filter(|it| it.endpoint().key == key.before);
+        let subscriber = draft.state.subscriber(key.owner).filter(|it| it.endpoint().key == key.before);
         let renewed = subscriber
             .map(|it| it.with_endpoint(Endpoint { key: key.after.clone(), ..it.endpoint().clone() }));
         if let Some(subscriber) = renewed {
             draft.emit(Fact::ObjectSaved(subscriber));
         }
-        if let Some((service, old)) = draft.state.integration(IntegrationId::from(key.user.object_id()))
+        if let Some((service, old)) = draft.state.integration(IntegrationId::from(key.owner))
             && let Some(secret) = old.secret.clone().filter(|it| it.key == key.before)
         {
             let secret = Some(SigningSecret { key: key.after.clone(), ..secret });

@@ -21,8 +21,7 @@ fn a_test_is_sent_beside_pages_and_never_again() {
     let page = |n| Input::Incidents(Said::UserPaged(Box::new(paged(n, now, &[(0, Channel::Email)], &[]))));
     let state = step(&state, &[page(1), page(11), room()], now).state;
     let steps = [(0, Channel::Email), (0, Channel::Webhook), (0, Channel::Sms)];
-    let test =
-        UserPaged { number: IncidentNumber::new(0), purpose: Purpose::Ping, ..paged(2, now, &steps, &[]) };
+    let test = UserPaged { number: None, purpose: Purpose::Ping, ..paged(2, now, &steps, &[]) };
     let decision = step(&state, &[Input::Incidents(Said::UserPaged(Box::new(test))), room()], now);
     let said = show(&decision.facts);
     for id in ["us claims 2-0", "us claims 2-1", "us claims 2-2"] {

@@ -236,10 +236,14 @@ impl World {
                     self.due.insert(*id, *due);
                 }
             }
-            Fact::NotificationEnded { id, outcome, number, user, .. } => {
+            Fact::NotificationEnded { id, outcome, number, recipient, .. } => {
                 if let NotifyOutcome::Sent { receipt } = outcome {
                     self.sent.entry(id.page()).or_default().insert(Arc::clone(receipt));
-                    self.receipts.push((*number, *user, Arc::clone(receipt)));
+                    self.receipts.push((
+                        number.expect("it is about an incident"),
+                        recipient.assume_user(),
+                        Arc::clone(receipt),
+                    ));
                 }
                 self.end(*id);
             }

@@ -168,7 +168,7 @@ fn a_storm_of_first_pages_is_cut_at_the_limit() {
     // A hundred services, as each first page of a service comes alone.
     let pages: Vec<_> = (0..100_u64)
         .map(|n| {
-            let page = UserPaged { service: service(50 + n), ..paged(500 + n, at(0.0), TEXT, &[]) };
+            let page = UserPaged { source: service(50 + n), ..paged(500 + n, at(0.0), TEXT, &[]) };
             Input::Incidents(Said::UserPaged(Box::new(page)))
         })
         .collect();
