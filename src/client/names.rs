@@ -3,6 +3,8 @@
 use std::borrow::{Borrow, Cow};
 
 use pd_base::address::email;
+use pd_wire::rest::reference::AnyObject;
+use pd_wire::tolerant;
 use serde_json::Value;
 
 #[derive(Clone, PartialEq, Debug)]
@@ -24,17 +26,21 @@ pub fn find<'v, T: Borrow<Value>>(found: &'v [T], name: &str) -> NameMatch<'v, T
     if typed.is_empty() {
         return NameMatch::NoMatch;
     }
-    let exact = |it: &Value| identifiers(it).any(|name| collapse_spaces(name) == typed);
-    let whole = |it: &Value| identifiers(it).any(|name| collapse_spaces(name).to_lowercase() == folded);
-    let begins =
-        |it: &Value| identifiers(it).any(|name| collapse_spaces(name).to_lowercase().starts_with(&folded));
-    let part = |it: &Value| {
-        display_name(it).is_some_and(|name| collapse_spaces(name).to_lowercase().contains(&folded))
+    let exact = |it: &AnyObject| identifiers(it).any(|name| collapse_spaces(name) == typed);
+    let whole = |it: &AnyObject| identifiers(it).any(|name| collapse_spaces(name).to_lowercase() == folded);
+    let begins = |it: &AnyObject| {
+        identifiers(it).any(|name| collapse_spaces(name).to_lowercase().starts_with(&folded))
     };
-    let fits: [&dyn Fn(&Value) -> bool; 4] = [&exact, &whole, &begins, &part];
+    let part = |it: &AnyObject| {
+        it.display_name().is_some_and(|name| collapse_spaces(name).to_lowercase().contains(&folded))
+    };
+    let fits: [&dyn Fn(&AnyObject) -> bool; 4] = [&exact, &whole, &begins, &part];
+    let objects: Vec<AnyObject> =
+        found.iter().map(|item| tolerant::read(T::borrow(item)).unwrap_or_default()).collect();
     for (n, fits) in fits.into_iter().enumerate() {
         let is_whole = n < 2;
-        let mut fitting: Vec<&T> = found.iter().filter(|it| fits(T::borrow(it))).collect();
+        let mut fitting: Vec<&T> =
+            found.iter().zip(&objects).filter(|(_, object)| fits(object)).map(|(item, _)| item).collect();
         match (fitting.len(), is_whole) {
             (0, _) => {}
             (1, true) => return NameMatch::Exact(fitting.remove(0)),
@@ -43,11 +49,6 @@ pub fn find<'v, T: Borrow<Value>>(found: &'v [T], name: &str) -> NameMatch<'v, T
         }
     }
     NameMatch::NoMatch
-}
-
-/// The name; API tokens have a label instead, and maintenance windows a description.
-pub fn display_name(thing: &Value) -> Option<&str> {
-    ["name", "label", "description"].iter().find_map(|field| thing[field].as_str())
 }
 
 /// The first `max` texts, and `and 3 more` if there are others; `more` may say of what.
@@ -60,9 +61,8 @@ pub fn shorten(texts: impl IntoIterator<Item = String>, max: usize, more: &str) 
     texts
 }
 
-fn identifiers(thing: &Value) -> impl Iterator<Item = &str> {
-    let others = ["id", "email"].into_iter().filter_map(|field| thing[field].as_str());
-    display_name(thing).into_iter().chain(others)
+fn identifiers(object: &AnyObject) -> impl Iterator<Item = &str> {
+    [object.display_name(), Some(object.head.id.as_str()), object.email.as_deref()].into_iter().flatten()
 }
 
 /// The address in `Ann Lee <ann@example.org>`, as mail programs copy it; else the name itself.
