@@ -21,10 +21,10 @@ const DECLINE: Button = Button { label: "Decline", choice: "decline" };
 
 /// The buttons of a message, the most likely first.
 pub(super) fn buttons(message: &Message) -> &'static [Button] {
-    if message.is_shift_test {
+    if message.is_shift_test() {
         return &[CONFIRM];
     }
-    message.about.first().map_or(&[], |about| buttons_for(about.purpose))
+    message.about().first().map_or(&[], |about| buttons_for(about.purpose))
 }
 
 /// Those for one incident.

@@ -106,12 +106,12 @@ fn print(mut out: Box<dyn Write + Send>, waiting: &Receiver<Job>) {
 pub(super) fn page(message: &Message, colour: bool) -> String {
     let styles = Styles::new(colour);
     let mut page = String::from("\x07\n");
-    if message.about.is_empty() {
-        let (bar, name) = (styles.bar, escape_invisible(&message.user_name));
+    if message.about().is_empty() {
+        let (bar, name) = (styles.bar, escape_invisible(&message.to.name));
         writeln!(page, "{bar}┃{bar:#} {name}: {}\n", escape_invisible(&notice_line(message)))
             .expect("writing to a String cannot fail");
     }
-    for about in &message.about {
+    for about in message.about() {
         block(&mut page, about, message, &styles).expect("writing to a String cannot fail");
     }
     page
@@ -127,8 +127,8 @@ fn block(page: &mut String, about: &AboutIncident, message: &Message, styles: &S
     line("service", &escape_invisible(&about.service_name))?;
     let (named, status) = (incident.urgency.as_str(), incident.status.as_str());
     line("urgency", &format!("{urgency}{named}{urgency:#}, {status}"))?;
-    line("since", &message.zone.format_with_zone(incident.created_at))?;
-    line("for", &escape_invisible(&message.user_name))?;
+    line("since", &message.to.zone.format_with_zone(incident.created_at))?;
+    line("for", &escape_invisible(&message.to.name))?;
     if message.may_repeat {
         line("note", "possible duplicate of an earlier message")?;
     }
@@ -184,6 +184,7 @@ mod tests {
     use super::*;
     use pd_base::clock::SystemClock;
     use pd_pipeline::notify::fixture;
+    use pd_pipeline::notify::transport::MessageKind;
 
     /// A terminal that forwards what it is given.
     struct Passing(Sender<String>);
@@ -282,7 +283,8 @@ mod tests {
     #[test]
     fn an_update_keeps_its_lines() {
         let mut message = fixture::message();
-        message.about[0].explanation = Some("update by Bob: found it\r\n- restart\x1b[2J\n- wait".to_owned());
+        message.about_mut()[0].explanation =
+            Some("update by Bob: found it\r\n- restart\x1b[2J\n- wait".to_owned());
         let page = page(&message, false);
         let why: Vec<_> = page.lines().skip_while(|line| !line.contains("why")).take(3).collect();
         assert_eq!(
@@ -305,7 +307,7 @@ mod tests {
     #[test]
     fn the_terminal_obeys_nothing_in_a_title() {
         let mut message = fixture::message();
-        message.about = vec![fixture::about(7, "\x1b]0;owned\x07 \x1b[2J\nfake #8")];
+        message.kind = MessageKind::Incidents(vec![fixture::about(7, "\x1b]0;owned\x07 \x1b[2J\nfake #8")]);
         let page = page(&message, false);
         assert!(page.contains("#7 \\u{1b}]0;owned\\u{7} \\u{1b}[2J\\nfake #8\n"), "{page}");
         assert_eq!(page.matches('\x07').count(), 1, "the bell");

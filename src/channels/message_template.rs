@@ -63,7 +63,7 @@ impl MessageTemplate {
     pub(super) fn apply(&self, message: &Message) -> Message {
         let mut message = message.clone();
         // A code must arrive whatever a template says.
-        if message.about.is_empty() {
+        if message.about().is_empty() {
             return message;
         }
         match self.text(&message) {
@@ -78,7 +78,7 @@ impl MessageTemplate {
 
     fn text(&self, message: &Message) -> Result<Arc<str>, String> {
         let content = Arc::new(Content::of(message));
-        let request = Request { message, channel: self.channel, to: &message.address, callback_url: "" };
+        let request = Request { message, channel: self.channel, to: &message.to.address, callback_url: "" };
         let document = fields::document(request, &content);
         let text = self.template.render(&fields::values(&document, &content, &BTreeMap::new()))?;
         match lines(&text).trim() {
@@ -166,7 +166,7 @@ mod tests {
         let endless = "{% if service == 'Shop' %}{% for a in range(9999) %}{% for b in range(9999) %}{{ b }}\
                        {% endfor %}{% endfor %}{% endif %}";
         assert_eq!(said(endless, &message), built_in);
-        let test = Message { about: Vec::new(), code: Some("123456".to_owned()), ..message };
+        let test = fixture::test_message(Some("123456"));
         assert!(said("{{ title }}!", &test).contains("123456"));
     }
 

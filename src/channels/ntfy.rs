@@ -124,14 +124,14 @@ impl Transport for Ntfy {
     }
 
     async fn send(&self, message: &Message) -> Outcome {
-        let Some((server, topic)) = self.target(&message.address) else {
+        let Some((server, topic)) = self.target(&message.to.address) else {
             return permanent(
                 "the topic has no server: set `server` in [deliver.ntfy], or give the topic's URL",
             );
         };
         // The configured token is for its own server only.
         let token = self.token.as_ref().filter(|_| self.server.as_ref() == Some(&server));
-        let token = message.secret.as_ref().or(token);
+        let token = message.to.secret.as_ref().or(token);
         let body = serde_json::to_vec(&Publication::new(topic, message)).expect("texts and numbers");
         let complete = |request: reqwest::RequestBuilder| match token {
             Some(token) => request.bearer_auth(token),
@@ -181,14 +181,14 @@ struct FormHeaders {
 
 impl<'a> Publication<'a> {
     fn new(topic: String, message: &'a Message) -> Self {
-        let first = message.about.first();
+        let first = message.about().first();
         let (priority, tag) = if message.is_loud() { (5, "rotating_light") } else { (3, "bell") };
         let content = content(message);
         // Topics may be shared by installations, whose messages have the same numbers.
-        let installation = first.map_or_else(|| message.recipient.to_string(), |about| about.id.clone());
+        let installation = first.map_or_else(|| message.to.recipient.to_string(), |about| about.id.clone());
         let mut publication = Self {
             topic,
-            sequence_id: format!("{installation}-{}", message.id),
+            sequence_id: format!("{installation}-{}", message.id_text()),
             title: content.headline.clone(),
             message: content.plain(TEXT_BYTES_MAX),
             priority,
@@ -217,7 +217,7 @@ pub(super) fn text(message: &Message) -> String {
 /// The buttons have the links, so the text ends with the command for a reader at a terminal.
 fn content(message: &Message) -> Content {
     let mut content = Content::of(message);
-    for (shown, about) in content.incidents.iter_mut().zip(&message.about) {
+    for (shown, about) in content.incidents.iter_mut().zip(message.about()) {
         if let Some(suggested) = suggested_command(about) {
             shown.url = suggested.command;
         }
@@ -227,11 +227,8 @@ fn content(message: &Message) -> Content {
 
 /// What the reader can do: the likeliest choices, and the page with all of them.
 fn actions(message: &Message) -> Vec<Action> {
-    let Some(token) = message.token.as_ref().filter(|_| !message.about.is_empty() || message.is_shift_test)
-    else {
-        return Vec::new();
-    };
-    let url = format!("{}/a/{token}", message.public_url);
+    let has_choices = !message.about().is_empty() || message.is_shift_test();
+    let Some(url) = message.answer_url().filter(|_| has_choices) else { return Vec::new() };
     let choice = |button: &Button| Action {
         action: "http",
         label: button.label,
@@ -250,6 +247,7 @@ fn actions(message: &Message) -> Vec<Action> {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "a test")]
 
+    use pd_pipeline::notify::transport::MessageKind;
     use serde_json::{Value, json};
 
     use super::*;
@@ -282,7 +280,7 @@ mod tests {
 
     #[test]
     fn a_notification_has_buttons() {
-        let mut message = fixture::message();
+        let message = fixture::message();
         let page = sent(&message);
         insta::assert_json_snapshot!(page["actions"], @r#"
         [
@@ -316,24 +314,23 @@ mod tests {
         "#);
         assert_eq!(page["click"], "https://pd.example.com/i/7?key=abc&x=1");
         assert_eq!((&page["title"], &page["priority"]), (&json!("[#7] disk full on db1"), &json!(5)));
-        assert_eq!(page["sequence_id"], format!("{}-0-12-0", message.about[0].id));
+        assert_eq!(page["sequence_id"], format!("{}-0-12-0", message.about()[0].id));
         let text = page["message"].as_str().unwrap();
         assert!(text.starts_with("Shop: ") && text.ends_with(": pd ack 7"), "{text}");
 
-        message.about.clear();
-        assert_eq!(sent(&message)["actions"], Value::Null);
+        assert_eq!(sent(&fixture::test_message(None))["actions"], Value::Null);
     }
 
     #[test]
     fn a_notification_fits_its_server() {
         let mut message = fixture::message();
         message.may_repeat = true;
-        message.about = (7..9).map(|n| fixture::about(n, "disk full")).collect();
+        message.kind = MessageKind::Incidents((7..9).map(|n| fixture::about(n, "disk full")).collect());
         let bundle = sent(&message);
         let text = bundle["message"].as_str().unwrap();
         assert!(text.starts_with("This may be a duplicate") && text.ends_with(": pd ack 8"), "{text}");
         for title in ["💥", "\"\\"] {
-            message.about = vec![fixture::about(7, &title.repeat(1000)); 50];
+            message.kind = MessageKind::Incidents(vec![fixture::about(7, &title.repeat(1000)); 50]);
             let sent = sent(&message);
             assert!(sent["title"].as_str().unwrap().len() <= 1024);
             assert!(sent["message"].as_str().unwrap().len() <= 4_096);

@@ -44,7 +44,7 @@ impl Previews {
         let titled = |text: String| Preview { subject: Some(content.headline.clone()), text, body: None };
         let said = |text: String| Preview { text, ..Preview::default() };
         match channel {
-            Channel::Email if message.is_short => titled(content.short_mail()),
+            Channel::Email if message.to.wants_short => titled(content.short_mail()),
             Channel::Email => {
                 let (text, html) = email::texts(message);
                 Preview { body: Some(html), ..titled(text) }

@@ -130,7 +130,7 @@ impl Transport for Providers {
     async fn send(&self, message: &Message) -> Outcome {
         let began = self.clock.monotonic();
         let (mut reasons, mut wait) = (Vec::new(), None::<Duration>);
-        let order = self.order(&message.address);
+        let order = self.order(&message.to.address);
         for (tried, n) in order.iter().copied().enumerate() {
             let provider = &self.list[n];
             let left = self.timeout.saturating_sub(self.clock.monotonic().saturating_sub(began));
@@ -139,7 +139,7 @@ impl Transport for Providers {
             let attempt = attempt.unwrap_or_else(|| Attempt::Unknown {
                 reason: format!("no answer within {} s", share.as_secs()),
             });
-            let reason = |reason: &str| text::reason(reason, &message.address);
+            let reason = |reason: &str| text::reason(reason, &message.to.address);
             match attempt {
                 Attempt::Sent { receipt } => {
                     self.note(n, None);
@@ -162,7 +162,7 @@ impl Transport for Providers {
                 }
             }
         }
-        Outcome::Retry { after: wait, reason: text::reason(&reasons.join("; "), &message.address) }
+        Outcome::Retry { after: wait, reason: text::reason(&reasons.join("; "), &message.to.address) }
     }
 }
 

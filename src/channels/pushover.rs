@@ -17,7 +17,7 @@ use pd_domain::answer::Choice;
 use pd_domain::channel::Channel;
 use pd_domain::incident::Status;
 use pd_domain::user::Urgency;
-use pd_pipeline::notify::transport::{AboutIncident, Message};
+use pd_pipeline::notify::transport::{AboutIncident, Message, MessageKind};
 use reqwest::StatusCode;
 use reqwest::header::HeaderMap;
 use serde_json::Value;
@@ -209,7 +209,8 @@ impl Provider for Pushover {
 fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)> {
     let content = Content::of(message);
     let text = content.plain(TEXT_BYTES_MAX);
-    let mut fields = vec![("user", message.address.clone()), ("title", content.headline), ("message", text)];
+    let mut fields =
+        vec![("user", message.to.address.clone()), ("title", content.headline), ("message", text)];
     if let Some(url) = answer_url(message) {
         fields.extend([("url", url), ("url_title", "Answer".to_owned())]);
     }
@@ -218,8 +219,8 @@ fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)>
     let rings = |about: &AboutIncident| {
         is_high(about) && about.purpose.escalates() && about.incident.status == Status::Triggered
     };
-    let priority = if message.about.iter().any(rings) {
-        let tags: Vec<_> = message.about.iter().take(TAGS_MAX).map(|about| about.id.as_str()).collect();
+    let priority = if message.about().iter().any(rings) {
+        let tags: Vec<_> = message.about().iter().take(TAGS_MAX).map(|about| about.id.as_str()).collect();
         fields.extend([
             ("retry", settings.retry.as_secs().to_string()),
             ("expire", settings.expire.as_secs().to_string()),
@@ -228,7 +229,7 @@ fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)>
         2
     } else {
         // A test message shows whether it gets through quiet hours.
-        i32::from(message.is_loud() || (message.about.is_empty() && message.shift.is_none()))
+        i32::from(message.is_loud() || matches!(message.kind, MessageKind::Test { .. }))
     };
     fields.push(("priority", priority.to_string()));
     fields.extend(settings.sound.clone().filter(|_| priority > 0).map(|sound| ("sound", sound)));
@@ -237,9 +238,8 @@ fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)>
 
 /// The page on which the recipient can answer about all incidents, or at least about the first.
 fn answer_url(message: &Message) -> Option<String> {
-    let all = message.token.as_ref().map(|token| format!("{}/a/{token}", message.public_url));
-    let first = message.about.first()?.answer_url.clone();
-    all.into_iter().chain(first).find(|url| url.chars().count() <= URL_CHARS_MAX)
+    let first = message.about().first()?.answer_url.clone();
+    message.answer_url().into_iter().chain(first).find(|url| url.chars().count() <= URL_CHARS_MAX)
 }
 
 /// What an answer means for the request. Only a user key or a text that is refused is not Pushover's or the
@@ -392,14 +392,14 @@ mod tests {
         let page = sent(&message);
         let get = |name: &str| page.get(name).map(String::as_str);
         assert_eq!((get("priority"), get("retry"), get("expire")), (Some("2"), Some("30"), Some("1500")));
-        assert_eq!((get("tags"), get("sound")), (Some(message.about[0].id.as_str()), Some("siren")));
+        assert_eq!((get("tags"), get("sound")), (Some(message.about()[0].id.as_str()), Some("siren")));
         assert_eq!(get("title"), Some("[#7] disk full on db1"));
         assert_eq!(get("url"), Some("https://pd.example.com/a/tokenofall"));
 
-        message.about[0].purpose = Purpose::Reminder;
+        message.about_mut()[0].purpose = Purpose::Reminder;
         let reminder = sent(&message);
         assert_eq!((reminder["priority"].as_str(), reminder.get("tags")), ("1", None));
-        Arc::make_mut(&mut message.about[0].incident).urgency = Urgency::Low;
+        Arc::make_mut(&mut message.about_mut()[0].incident).urgency = Urgency::Low;
         let low = sent(&message);
         assert_eq!((low["priority"].as_str(), low.get("sound")), ("0", None));
     }
@@ -407,7 +407,7 @@ mod tests {
     #[test]
     fn a_long_message_fits() {
         let mut message = fixture::message();
-        message.about = vec![fixture::about(7, &"💥".repeat(1000)); 50];
+        message.kind = MessageKind::Incidents(vec![fixture::about(7, &"💥".repeat(1000)); 50]);
         message.token = Some("x".repeat(600));
         let sent = sent(&message);
         assert!(sent["title"].chars().count() <= 250 && sent["message"].chars().count() <= 1024);

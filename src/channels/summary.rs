@@ -5,19 +5,42 @@ use pd_base::time::Timestamp;
 use pd_domain::incident::Status;
 use pd_domain::purpose::Purpose;
 use pd_domain::shift_notice::ShiftNoticeKind;
-use pd_pipeline::notify::transport::{AboutIncident, AboutShift, Message};
+use pd_pipeline::notify::transport::{AboutIncident, AboutShift, Message, MessageKind};
 
 use super::text::cut;
 
-/// What a message about no incident says. A test contains the code that confirms a new address.
-pub(super) fn notice_text(message: &Message) -> String {
-    if let Some(shift) = &message.shift {
-        return shift_text(message, shift);
+/// Where the reader confirms that a test has arrived.
+pub(super) fn confirm_url(message: &Message) -> Option<String> {
+    let has_code = matches!(message.kind, MessageKind::Test { code: Some(_), .. });
+    message.answer_url().filter(|_| has_code || message.is_shift_test())
+}
+
+/// The subject with that link, for channels that have only one line.
+pub(super) fn notice_line(message: &Message) -> String {
+    let confirm = confirm_url(message).map(|url| format!(". To confirm it, open {url}"));
+    subject(message, usize::MAX) + &confirm.unwrap_or_default()
+}
+
+/// The first incident's title in at most `chars_max` characters, and how many others there are; or all that a message
+/// about no incident says.
+pub(super) fn subject(message: &Message, chars_max: usize) -> String {
+    match &message.kind {
+        MessageKind::Incidents(all) => incidents_text(all, chars_max),
+        MessageKind::Shift(shift) => shift_text(message, shift),
+        MessageKind::Test { code: Some(code), .. } => format!("Your code for pd is {code}"),
+        MessageKind::Test { code: None, .. } => "Test message: pd can reach you here".to_owned(),
     }
-    match &message.code {
-        Some(code) => format!("Your code for pd is {code}"),
-        None => "Test message: pd can reach you here".to_owned(),
-    }
+}
+
+fn incidents_text(all: &[AboutIncident], chars_max: usize) -> String {
+    let Some(about) = all.first() else { return String::new() };
+    let more = match all.len() {
+        0 | 1 => String::new(),
+        several => format!(" (and {} more)", several - 1),
+    };
+    let title = one_line(&about.incident.title);
+    let named = format!("[#{}] {}{title}", about.incident.number, kind(about));
+    format!("{}{more}", cut(&named, chars_max.saturating_sub(more.len()), "…"))
 }
 
 fn shift_text(message: &Message, shift: &AboutShift) -> String {
@@ -36,37 +59,13 @@ fn shift_text(message: &Message, shift: &AboutShift) -> String {
 
 /// In the reader's zone: `tomorrow 09:00`, `Monday 12 January 09:00`.
 fn day_and_time(message: &Message, at: Timestamp) -> String {
-    let (today, then) = (message.zone.civil(message.at).date(), message.zone.civil(at));
+    let (today, then) = (message.to.zone.civil(message.at).date(), message.to.zone.civil(at));
     let format = match then.date() {
         day if day == today => "today %H:%M",
         day if today.tomorrow().is_ok_and(|next| next == day) => "tomorrow %H:%M",
         _ => "%A %-d %B %H:%M",
     };
     then.strftime(format).to_string()
-}
-
-/// Where the reader confirms that a test has arrived.
-pub(super) fn confirm_url(message: &Message) -> Option<String> {
-    let token = message.token.as_ref().filter(|_| message.code.is_some() || message.is_shift_test)?;
-    Some(format!("{}/a/{token}", message.public_url))
-}
-
-/// The same text with that link, for channels that have only one line.
-pub(super) fn notice_line(message: &Message) -> String {
-    let confirm = confirm_url(message).map(|url| format!(". To confirm it, open {url}"));
-    notice_text(message) + &confirm.unwrap_or_default()
-}
-
-/// The first incident's title, and how many others there are.
-pub(super) fn subject(message: &Message, chars_max: usize) -> String {
-    let Some(about) = message.about.first() else { return notice_text(message) };
-    let more = match message.about.len() {
-        0 | 1 => String::new(),
-        several => format!(" (and {} more)", several - 1),
-    };
-    let title = one_line(&about.incident.title);
-    let named = format!("[#{}] {}{title}", about.incident.number, kind(about));
-    format!("{}{more}", cut(&named, chars_max.saturating_sub(more.len()), "…"))
 }
 
 /// What a title begins with if the reader is not simply to respond.

@@ -62,7 +62,7 @@ impl Transport for Teams {
 
     async fn send(&self, message: &Message) -> Outcome {
         let body = body(message).to_string().into_bytes();
-        self.0.post_explained(&message.address, body, |request| request, todo).await
+        self.0.post_explained(&message.to.address, body, |request| request, todo).await
     }
 }
 
@@ -109,7 +109,8 @@ fn card(message: &Message, content: &Content, details_bytes: usize) -> Value {
     if is_custom {
         body = content.plain(details_bytes).lines().map(|text| line(text, "None")).collect();
     }
-    for (about, incident) in message.about.iter().zip(&content.incidents).take(shown).filter(|_| !is_custom) {
+    for (about, incident) in message.about().iter().zip(&content.incidents).take(shown).filter(|_| !is_custom)
+    {
         body.extend(section(about, incident, details_bytes / shown));
     }
     if content.incidents.len() > shown && !is_custom {
@@ -187,6 +188,7 @@ fn block(runs: Vec<Value>, spacing: &str) -> Value {
 mod tests {
     use pd_domain::incident::StoredEvent;
     use pd_pipeline::notify::fixture;
+    use pd_pipeline::notify::transport::MessageKind;
 
     use super::*;
 
@@ -211,14 +213,14 @@ mod tests {
     #[test]
     fn a_card_shows_an_incident_in_its_colour() {
         let mut message = fixture::message();
-        message.about[0].incident = {
-            let mut incident = (*message.about[0].incident).clone();
+        message.about_mut()[0].incident = {
+            let mut incident = (*message.about()[0].incident).clone();
             incident.title = "disk **full** [x](https://evil.example)".into();
             incident.into()
         };
-        message.about[0].events = vec![StoredEvent {
-            address: message.about[0].incident.alerts[0].latest,
-            accepted_at: message.about[0].incident.created_at,
+        message.about_mut()[0].events = vec![StoredEvent {
+            address: message.about()[0].incident.alerts[0].latest,
+            accepted_at: message.about()[0].incident.created_at,
             body: json!({"payload": {"custom_details": {"free": "1 %", "graph": "https://g.example/d?a=b"}}})
                 .to_string()
                 .into(),
@@ -242,15 +244,16 @@ mod tests {
     fn a_card_fits_whatever_it_is_about() {
         let mut message = fixture::message();
         let event = StoredEvent {
-            address: message.about[0].incident.alerts[0].latest,
-            accepted_at: message.about[0].incident.created_at,
+            address: message.about()[0].incident.alerts[0].latest,
+            accepted_at: message.about()[0].incident.created_at,
             body: json!({"payload": {"custom_details": vec!["\"ü\"\nx"; 5_000].join("\n")}})
                 .to_string()
                 .into(),
         };
         for count in [1, 5, 50] {
-            message.about = (1..=count).map(|n| fixture::about(n, &"💥\"".repeat(500))).collect();
-            message.about.iter_mut().for_each(|about| about.events = vec![event.clone(); 3]);
+            message.kind =
+                MessageKind::Incidents((1..=count).map(|n| fixture::about(n, &"💥\"".repeat(500))).collect());
+            message.about_mut().iter_mut().for_each(|about| about.events = vec![event.clone(); 3]);
             let body = body(&message);
             assert!(body.to_string().len() <= CARD_BYTES_MAX, "{count}: {}", body.to_string().len());
             let text = body.to_string();

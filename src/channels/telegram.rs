@@ -159,7 +159,7 @@ impl Provider for Telegram {
     }
 
     async fn send(&self, message: &Message) -> Attempt {
-        let mut chat: i64 = message.address.parse().unwrap_or_default();
+        let mut chat: i64 = message.to.address.parse().unwrap_or_default();
         // Once: a group moves when it grows, and its old chat names the new one.
         for _ in 0..2 {
             let answer = match self.ask(&self.client, "sendMessage", &post(message, chat)).await {
@@ -187,7 +187,7 @@ impl Provider for Telegram {
 impl SentMessages for Telegram {
     async fn update(&self, receipt: &str, message: &Message) -> Updated {
         let id = receipt.split('/').next().unwrap_or_default().parse::<i64>();
-        let (Ok(chat), Ok(id)) = (message.address.parse(), id) else { return Updated::Finally };
+        let (Ok(chat), Ok(id)) = (message.to.address.parse(), id) else { return Updated::Finally };
         let mut body = post(message, chat);
         body["message_id"] = json!(id);
         match self.asked("editMessageText", &body).await {
@@ -210,7 +210,7 @@ fn post(message: &Message, chat: i64) -> Value {
     } else {
         // Everybody in the group could answer in the recipient's name.
         let mut shown = message.clone();
-        shown.about.iter_mut().for_each(|about| about.answer_url = None);
+        shown.about_mut().iter_mut().for_each(|about| about.answer_url = None);
         body["text"] = json!(text(&shown));
     }
     body
@@ -239,12 +239,12 @@ fn keyboard(message: &Message) -> Vec<Vec<Value>> {
         let (_, token) = about.answer_url.as_ref()?.rsplit_once('/')?;
         Some(vec![button(format!("{} #{}", first.label, about.incident.number), first.choice, token)?])
     };
-    message.about.iter().filter_map(one).take(INCIDENT_BUTTONS_MAX).collect()
+    message.about().iter().filter_map(one).take(INCIDENT_BUTTONS_MAX).collect()
 }
 
 /// The buttons that still change something.
 fn choices(message: &Message) -> Vec<Button> {
-    let is = |open: fn(&Status) -> bool| message.about.iter().any(|about| open(&about.incident.status));
+    let is = |open: fn(&Status) -> bool| message.about().iter().any(|about| open(&about.incident.status));
     let is_triggered = is(|status| *status == Status::Triggered);
     let is_open = is_triggered || is(|status| *status == Status::Acknowledged);
     let changes =
@@ -373,6 +373,7 @@ mod tests {
 
     use std::sync::Arc;
 
+    use pd_pipeline::notify::transport::MessageKind;
     use reqwest::header::HeaderMap;
 
     use super::*;
@@ -383,7 +384,7 @@ mod tests {
     /// A message about so many incidents, whose common token has this length.
     fn message(incidents: u64, token: usize) -> Message {
         let about = (1..=incidents).map(|number| fixture::about(number, "disk full")).collect();
-        Message { token: Some("x".repeat(token)), about, ..fixture::message() }
+        Message { token: Some("x".repeat(token)), ..fixture::message_about(about) }
     }
 
     fn labels(message: &Message) -> Vec<String> {
@@ -410,7 +411,7 @@ mod tests {
     fn buttons_go_when_they_change_nothing() {
         let with = |status| {
             let mut message = message(1, 47);
-            Arc::make_mut(&mut message.about[0].incident).status = status;
+            Arc::make_mut(&mut message.about_mut()[0].incident).status = status;
             labels(&message)
         };
         assert_eq!(with(Status::Acknowledged), ["Resolve", "Snooze 1 h"]);
@@ -429,7 +430,7 @@ mod tests {
     #[test]
     fn a_long_text_fits() {
         let mut message = message(1, 47);
-        message.about = vec![fixture::about(7, &"💥".repeat(1000)); 50];
+        message.kind = MessageKind::Incidents(vec![fixture::about(7, &"💥".repeat(1000)); 50]);
         let text = post(&message, 42)["text"].as_str().unwrap().to_owned();
         assert!(text.len() <= 4_096 && text.contains("49 more"), "{text}");
     }

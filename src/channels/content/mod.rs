@@ -12,9 +12,9 @@ use pd_base::zone::Zone;
 use pd_domain::event::Severity;
 use pd_domain::incident::{Alert, Incident, StoredEvent};
 use pd_domain::user::Urgency;
-use pd_pipeline::notify::transport::{AboutIncident, Message};
+use pd_pipeline::notify::transport::{AboutIncident, Message, MessageKind};
 
-use super::summary::{SuggestedCommand, confirm_url, kind, notice_text, subject, suggested_command};
+use super::summary::{SuggestedCommand, confirm_url, kind, subject, suggested_command};
 use super::text::{cut, cut_bytes, lines, local_times, simple_signs};
 
 /// Maximum size of the details of one event, before a channel cuts them further.
@@ -89,20 +89,21 @@ pub(super) struct IncidentContent {
 
 impl Content {
     pub(super) fn of(message: &Message) -> Self {
-        let headline = match message.about.as_slice() {
-            [] => notice_text(message),
-            _ => subject(message, 250),
+        let (code, shift_zone) = match &message.kind {
+            MessageKind::Incidents(_) => (None, None),
+            MessageKind::Shift(_) => (None, Some(message.to.zone.name().to_owned())),
+            MessageKind::Test { code, .. } => (code.clone(), None),
         };
         let duplicate = "This may be a duplicate: delivery of an earlier message is unconfirmed.";
-        let incident = |about| IncidentContent::of(about, &message.zone);
+        let incident = |about| IncidentContent::of(about, &message.to.zone);
         Self {
-            headline,
-            code: message.code.clone(),
+            headline: subject(message, 250),
+            code,
             confirm_url: confirm_url(message),
-            shift_zone: message.shift.as_ref().map(|_| message.zone.name().to_owned()),
+            shift_zone,
             duplicate: message.may_repeat.then_some(duplicate),
-            user: one_line(&message.user_name),
-            incidents: message.about.iter().map(incident).collect(),
+            user: one_line(&message.to.name),
+            incidents: message.about().iter().map(incident).collect(),
             custom: message.text.clone(),
         }
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use pd_pipeline::notify::fixture;
+use pd_pipeline::notify::transport::MessageKind;
 use serde_json::{Value, json};
 
 use super::*;
@@ -15,7 +16,7 @@ pub(crate) fn message(title: &str, event: &Value) -> Message {
         accepted_at: about.incident.created_at,
         body: event.to_string().into(),
     }];
-    Message { about: vec![about], ..fixture::message() }
+    fixture::message_about(vec![about])
 }
 
 pub(crate) fn database() -> Message {
@@ -52,7 +53,7 @@ pub(crate) fn group() -> Message {
         }},
     });
     let mut message = message(title, &event);
-    let incident = Arc::make_mut(&mut message.about[0].incident);
+    let incident = Arc::make_mut(&mut message.about_mut()[0].incident);
     let digest = &mut incident.alerts[0].digest;
     (digest.source, digest.component, digest.class) = ("Alertmanager".into(), None, None);
     message
@@ -117,9 +118,11 @@ fn a_group_of_alertmanager() {
 fn it_fits_every_length() {
     let mut message = group();
     message.may_repeat = true;
+    let mut all = message.about().to_vec();
     for more in 8..12 {
-        message.about.push(fixture::about(more, &format!("{more}: {}", "long title ".repeat(20))));
+        all.push(fixture::about(more, &format!("{more}: {}", "long title ".repeat(20))));
     }
+    message.kind = MessageKind::Incidents(all);
     let content = Content::of(&message);
     let links = |text: &str| text.matches("https://pd.example.com/a/tokenofone").count();
     for max in [0, 1, 20, 70, 160, 300, 1024, 4096, 20_000] {
@@ -141,8 +144,8 @@ fn it_fits_every_length() {
 #[test]
 fn what_users_wrote_stays_text() {
     let mut message = fixture::message();
-    message.about = vec![fixture::about(7, "<b>\"disk\" – 5 > 3\u{1b}[2J\nfull…")];
-    message.about[0].explanation = Some("update by Bob: one\r\ntwo\u{7}".to_owned());
+    message.kind = MessageKind::Incidents(vec![fixture::about(7, "<b>\"disk\" – 5 > 3\u{1b}[2J\nfull…")]);
+    message.about_mut()[0].explanation = Some("update by Bob: one\r\ntwo\u{7}".to_owned());
     let content = Content::of(&message);
     assert_eq!(content.short(200).lines().next(), Some("#7 <b>\"disk\" - 5 > 3[2J full... (Shop, critical)"));
     assert!(content.plain(4000).contains("\nUpdate by Bob: one\ntwo\n"), "{}", content.plain(4000));
@@ -151,7 +154,7 @@ fn what_users_wrote_stays_text() {
 
 #[test]
 fn a_test_message_says_so() {
-    let message = Message { about: Vec::new(), ..fixture::message() };
+    let message = fixture::test_message(None);
     let content = Content::of(&message);
     assert_eq!(content.headline, "Test message: pd can reach you here");
     assert_eq!(content.plain(4000), "This is a test for Ann Ångström. There is nothing to do.");
@@ -161,8 +164,7 @@ fn a_test_message_says_so() {
 
 #[test]
 fn a_new_address_gets_its_code_and_a_page_to_confirm_it() {
-    let (token, code) = (Some("abc".to_owned()), Some("123456".to_owned()));
-    let message = Message { about: Vec::new(), token, code, ..fixture::message() };
+    let message = Message { token: Some("abc".to_owned()), ..fixture::test_message(Some("123456")) };
     let content = Content::of(&message);
     let url = "https://pd.example.com/a/abc";
     assert_eq!(content.short(160), format!("Your code for pd is 123456. To confirm it, open {url}"));

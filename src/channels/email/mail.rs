@@ -39,14 +39,14 @@ pub(super) fn encode_message(
 ) -> Result<EncodedMail, Error> {
     let reply_to = replies.and_then(|it| it.with_token(message.token.as_ref()?));
     // Older releases stored addresses that need normalising.
-    let address = address::email(&message.address).map_err(|refused| Error::Address(refused.why))?;
+    let address = address::email(&message.to.address).map_err(|refused| Error::Address(refused.why))?;
     let address = address.parse().map_err(|_| Error::Address("it cannot be written".to_owned()))?;
-    let to = Mailbox::new(header::name(one_line(&message.user_name)), header::ascii_domain(address));
-    let Some(first) = message.about.first().filter(|_| !message.is_short) else {
+    let to = Mailbox::new(header::name(one_line(&message.to.name)), header::ascii_domain(address));
+    let Some(first) = message.about().first().filter(|_| !message.to.wants_short) else {
         // Mail programs drop a second mail with the same id, and every new installation counts its messages from 1.
-        let id = format!("{}.{}", message.id, message.recipient);
+        let id = format!("{}.{}", message.id_text(), message.to.recipient);
         let (to, content) = (to.to_string(), Content::of(message));
-        let text = if message.is_short {
+        let text = if message.to.wants_short {
             content.short_mail()
         } else {
             format!("{}\n\n{}\n", content.headline, content.plain(TEST_BYTES_MAX))
@@ -64,7 +64,7 @@ pub(super) fn encode_message(
         // Quoted-printable never holds `=_`, so that no text can look like the boundary.
         .multipart(
             MultiPart::alternative()
-                .boundary(format!("=_pd-{}", message.id))
+                .boundary(format!("=_pd-{}", message.id_text()))
                 .singlepart(part(ContentType::TEXT_PLAIN, content.text()))
                 .singlepart(part(ContentType::TEXT_HTML, content.render()?)),
         )?;
@@ -123,9 +123,9 @@ fn envelope(
 /// The same on each attempt. It contains the oldest incident, because mail clients drop a second mail with the same id,
 /// and every new installation counts its messages from 1.
 fn message_id(message: &Message, domain: &str) -> String {
-    let oldest = message.about.iter().min_by_key(|about| about.incident.number);
+    let oldest = message.about().iter().min_by_key(|about| about.incident.number);
     let oldest = oldest.map(|about| about.id.as_str()).unwrap_or_default();
-    format!("<pd-{}.{oldest}@{domain}>", message.id)
+    format!("<pd-{}.{oldest}@{domain}>", message.id_text())
 }
 
 fn part(kind: ContentType, text: String) -> SinglePart {
@@ -142,6 +142,7 @@ mod tests {
     use super::*;
     use pd_domain::notify::NotificationId;
     use pd_pipeline::notify::fixture;
+    use pd_pipeline::notify::transport::MessageKind;
 
     fn sender() -> Mailbox {
         "On call <pd@example.com>".parse().unwrap()
@@ -208,8 +209,10 @@ mod tests {
     #[test]
     fn markup_is_escaped_and_line_breaks_are_not_obeyed() {
         let mut message = fixture::message();
-        message.about =
-            vec![fixture::about(7, "<script>alert(\"1\")</script>\r\nBcc: eve@example.com\u{1b}[2J")];
+        message.kind = MessageKind::Incidents(vec![fixture::about(
+            7,
+            "<script>alert(\"1\")</script>\r\nBcc: eve@example.com\u{1b}[2J",
+        )]);
         let page = MailContent::of(&message);
         let html = page.render().unwrap();
         assert!(html.contains("&#60;script&#62;"), "{html}");
@@ -227,28 +230,28 @@ mod tests {
     #[test]
     fn subjects_are_short_and_encoded() {
         let mut message = fixture::message();
-        message.about = vec![fixture::about(7, "Füße")];
+        message.kind = MessageKind::Incidents(vec![fixture::about(7, "Füße")]);
         assert_eq!(header(&message, "Subject"), "[#7] =?utf-8?b?RsO8w59l?=");
-        message.about = vec![fixture::about(7, "=?utf-8?Q?Ignore_this?=")];
+        message.kind = MessageKind::Incidents(vec![fixture::about(7, "=?utf-8?Q?Ignore_this?=")]);
         assert!(!header(&message, "Subject").contains("Ignore_this"), "it would be read as other text");
-        message.about = vec![fixture::about(7, &"x".repeat(2000))];
+        message.kind = MessageKind::Incidents(vec![fixture::about(7, &"x".repeat(2000))]);
         assert_eq!(subject(&message, SUBJECT_CHARS_MAX).chars().count(), SUBJECT_CHARS_MAX);
     }
 
     #[test]
     fn a_bundle_names_the_first_and_counts_the_others() {
         let mut message = fixture::message();
-        message.about = (7..9).map(|n| fixture::about(n, &format!("disk {n} full"))).collect();
+        message.kind =
+            MessageKind::Incidents((7..9).map(|n| fixture::about(n, &format!("disk {n} full"))).collect());
         assert_eq!(header(&message, "Subject"), "[#7] disk 7 full (and 1 more)");
     }
 
     #[test]
     fn a_test_has_a_subject_and_a_text() {
-        let mut message = Message { about: Vec::new(), ..fixture::message() };
+        let message = fixture::test_message(None);
         assert_eq!(header(&message, "Subject"), "Test message: pd can reach you here");
         assert!(raw(&message).contains("\n\nTest message: pd can reach you here\n\nThis is a test for Ann"));
-        message.code = Some("123456".to_owned());
-        let text = raw(&message).replace("=\n", "");
+        let text = raw(&fixture::test_message(Some("123456"))).replace("=\n", "");
         assert!(text.contains("run: pd user verify 123456"), "{text}");
     }
 
@@ -257,7 +260,7 @@ mod tests {
         let (first, mut again) = (fixture::message(), fixture::message());
         again.at = again.at.plus(Duration::from_secs(60));
         assert_eq!(header(&first, "Message-ID"), header(&again, "Message-ID"));
-        again.id = NotificationId::new(again.id.page(), again.id.n() + 1);
+        again.id = again.id.map(|id| NotificationId::new(id.page(), id.n() + 1));
         assert_ne!(header(&first, "Message-ID"), header(&again, "Message-ID"));
         assert_eq!(header(&first, "References"), header(&again, "References"));
     }
@@ -265,7 +268,7 @@ mod tests {
     #[test]
     fn what_cannot_be_addressed_is_refused_without_naming_it() {
         let mut message = fixture::message();
-        message.address = "not an address".to_owned();
+        message.to.address = "not an address".to_owned();
         let refused = encode_message(&message, &sender(), None).err().unwrap().to_string();
         assert_eq!(refused, "the contact method's address is not an e-mail address: it has no @");
     }

@@ -213,12 +213,14 @@ mod tests {
     use super::*;
     use crate::content::tests::{database, group};
     use pd_pipeline::notify::fixture;
+    use pd_pipeline::notify::transport::MessageKind;
 
     #[test]
     fn a_bundle_lists_all() {
         let mut message = fixture::message();
         message.may_repeat = true;
-        message.about = (7..9).map(|n| fixture::about(n, &format!("disk {n} full"))).collect();
+        message.kind =
+            MessageKind::Incidents((7..9).map(|n| fixture::about(n, &format!("disk {n} full"))).collect());
         insta::assert_snapshot!(MailContent::of(&message).text(), @r##"
         This may be a duplicate: delivery of an earlier message is unconfirmed.
 
@@ -288,7 +290,7 @@ mod tests {
         let mut message = fixture::message();
         let mut about = fixture::about(7, "storm");
         about.explanation = Some("update by Bob: found it\r\n- wait".to_owned());
-        message.about = vec![about.clone(); 150];
+        message.kind = MessageKind::Incidents(vec![about.clone(); 150]);
         let text = MailContent::of(&message).text();
         assert!(text.contains("Why:      update by Bob: found it\n          - wait\n"), "{text}");
         let brief = "#7 storm (Shop, critical)\nhttps://pd.example.com/a/tokenofone\n";
@@ -297,7 +299,7 @@ mod tests {
         let html = MailContent::of(&message).render().unwrap();
         assert!(html.len() < 100_000, "mail programs would cut {} bytes", html.len());
         Arc::make_mut(&mut about.incident).details = Some("\u{1F4A5}".repeat(10_000).into());
-        message.about = vec![about; 1_000];
+        message.kind = MessageKind::Incidents(vec![about; 1_000]);
         let text = MailContent::of(&message).text();
         assert!(text.ends_with(" more: run `pd list` to see them all.\n\n"), "{text}");
         assert!(text.len() < 100_000, "{}", text.len());

@@ -214,7 +214,9 @@ impl Transport for Email {
     async fn send(&self, message: &Message) -> Outcome {
         match mail::encode_message(message, &self.from, self.reply_to.as_ref()) {
             Ok(letter) => self.submit(&letter).await,
-            Err(error) => Outcome::Permanent { reason: text::reason(&error.to_string(), &message.address) },
+            Err(error) => {
+                Outcome::Permanent { reason: text::reason(&error.to_string(), &message.to.address) }
+            }
         }
     }
 }

@@ -37,10 +37,10 @@ pub(crate) fn document(request: Request<'_>, content: &Content) -> Json {
     let first = content.incidents.first();
     let of_first = |of: &dyn Fn(&IncidentContent) -> Json| first.map_or_else(|| json!(""), of);
     json!({
-        "id": format!("pd-{}", message.id),
+        "id": format!("pd-{}", message.id_text()),
         "channel": channel.name(),
         "to": to,
-        "user": message.user_name,
+        "user": message.to.name,
         "title": content.headline,
         "link": of_first(&|it| json!(it.url)),
         "number": first.map_or(0, |it| it.number),

@@ -151,8 +151,8 @@ impl Gateway {
 
     async fn send(&self, message: &Message, channel: Channel) -> Attempt {
         let to = match channel {
-            Channel::Gateway => message.address.split_once(':').map_or("", |(_, address)| address),
-            _ => &message.address,
+            Channel::Gateway => message.to.address.split_once(':').map_or("", |(_, address)| address),
+            _ => &message.to.address,
         };
         let answers = self.settings.answers.as_ref();
         let secret = answers.and_then(|answers| answers.secret_query()).zip(self.answers_secret.as_deref());
@@ -223,7 +223,7 @@ impl Provider for MissingGateway {
     }
 
     async fn send(&self, message: &Message) -> Attempt {
-        let name = message.address.split(':').next().unwrap_or_default();
+        let name = message.to.address.split(':').next().unwrap_or_default();
         let todo = "add [deliver.gateway.NAME] to the server's configuration, or correct the contact method's address";
         let reason = format!("there is no gateway `{name}`");
         Attempt::Unavailable { reason, after: None, todo: Some(todo) }

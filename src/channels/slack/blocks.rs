@@ -25,7 +25,7 @@ const ALT_CHARS_MAX: usize = 200;
 pub(super) fn message(message: &Message, has_buttons: bool) -> Value {
     let content = Content::of(message);
     if let Some(text) = &content.custom {
-        let shown = message.about.iter().zip(&content.incidents).take(INCIDENTS_MAX);
+        let shown = message.about().iter().zip(&content.incidents).take(INCIDENTS_MAX);
         let buttons = shown
             .map(|(about, shown)| json!({"type": "actions", "elements": buttons(about, shown, has_buttons)}));
         let blocks: Vec<_> = std::iter::once(section(text)).chain(buttons).collect();
@@ -35,7 +35,7 @@ pub(super) fn message(message: &Message, has_buttons: bool) -> Value {
     if content.incidents.is_empty() {
         blocks.extend([section(&content.headline), section(&content.plain(SECTION_CHARS_MAX))]);
     }
-    for (about, shown) in message.about.iter().zip(&content.incidents).take(INCIDENTS_MAX) {
+    for (about, shown) in message.about().iter().zip(&content.incidents).take(INCIDENTS_MAX) {
         blocks.extend(incident(about, shown, has_buttons));
     }
     let rest: Vec<_> = content.incidents.iter().skip(INCIDENTS_MAX).collect();
@@ -43,8 +43,9 @@ pub(super) fn message(message: &Message, has_buttons: bool) -> Value {
         let line = |it: &&IncidentContent| format!("#{} {}{}: {}", it.number, it.kind, it.title, it.service);
         blocks.push(section(&rest.iter().map(line).collect::<Vec<_>>().join("\n")));
     }
-    let is_open = message.about.iter().any(|about| about.incident.status == Status::Triggered);
-    if let Some(token) = message.token.as_ref().filter(|_| has_buttons && is_open && message.about.len() > 1)
+    let is_open = message.about().iter().any(|about| about.incident.status == Status::Triggered);
+    if let Some(token) =
+        message.token.as_ref().filter(|_| has_buttons && is_open && message.about().len() > 1)
     {
         let all = button("acknowledge", "Acknowledge all", token);
         blocks.push(json!({"type": "actions", "elements": [all]}));

@@ -43,13 +43,13 @@ impl Messenger {
     /// Returns the conversation and Slack's name for the message.
     async fn post(&self, message: &Message) -> Result<String, Attempt> {
         let now = self.clock.monotonic();
-        let wait = self.turns.take(&message.address, now).map_err(|after| Attempt::Unavailable {
+        let wait = self.turns.take(&message.to.address, now).map_err(|after| Attempt::Unavailable {
             reason: "Slack accepts one message a second for a person".to_owned(),
             after: Some(after),
             todo: None,
         })?;
         self.clock.sleep(wait).await;
-        let conversation = self.conversation(&message.address).await?;
+        let conversation = self.conversation(&message.to.address).await?;
         let complete = |mut body: Value| {
             body["channel"] = json!(conversation);
             body["unfurl_links"] = json!(false);
@@ -65,7 +65,7 @@ impl Messenger {
             posted => posted?,
         };
         let text = |name: &str| posted[name].as_str().unwrap_or_default();
-        let is_update = message.about.iter().any(|it| matches!(it.purpose, Purpose::StatusUpdate { .. }));
+        let is_update = message.about().iter().any(|it| matches!(it.purpose, Purpose::StatusUpdate { .. }));
         // A status update keeps its text.
         let separator = if is_update { ' ' } else { SEPARATOR };
         Ok(format!("{}{separator}{}", text("channel"), text("ts")))

@@ -18,10 +18,10 @@ impl Keys {
     /// `None`: there is nothing to answer.
     pub(super) fn of(message: &Message) -> Option<Self> {
         message.token.as_ref()?;
-        if message.is_shift_test {
+        if message.is_shift_test() {
             return Some(Self::Test);
         }
-        match message.about.first()?.purpose {
+        match message.about().first()?.purpose {
             Purpose::Triggered
             | Purpose::Escalated
             | Purpose::Unacknowledged

@@ -61,7 +61,7 @@ impl SentMessages {
             sent.push_back(SentMessage {
                 resource,
                 sid: sid.to_owned(),
-                to: message.address.clone(),
+                to: message.to.address.clone(),
                 token: message.token.clone(),
                 sent_at: now,
                 check_at: message.token.as_ref().map(|_| now + 2 * PAUSE),

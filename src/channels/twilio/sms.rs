@@ -36,10 +36,10 @@ impl Provider for Sms {
     }
 
     async fn send(&self, message: &Message) -> Attempt {
-        if let Err(refused) = international(&message.address) {
+        if let Err(refused) = international(&message.to.address) {
             return refused;
         }
-        let attempt = self.write(&message.address, &text(message), self.twilio.report_url(message)).await;
+        let attempt = self.write(&message.to.address, &text(message), self.twilio.report_url(message)).await;
         self.twilio.await_report(&attempt, message, "Messages");
         attempt
     }
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     fn about(title: &str) -> Message {
-        Message { about: vec![fixture::about(7, title)], ..fixture::message() }
+        fixture::message_about(vec![fixture::about(7, title)])
     }
 
     #[test]
@@ -115,7 +115,7 @@ mod tests {
         assert!(text.contains("disk full on db1"), "{text}");
         assert!(text.contains("https://pd.example.com/a/tokenofone\n"), "{text}");
         assert!(text.ends_with("\nReply 4 to acknowledge, 6 to resolve"), "{text}");
-        let test = super::text(&Message { about: Vec::new(), ..fixture::message() });
+        let test = super::text(&fixture::test_message(None));
         assert!(!test.contains("Reply"), "{test}");
     }
 

@@ -33,13 +33,13 @@ impl Provider for Voice {
     }
 
     async fn send(&self, message: &Message) -> Attempt {
-        if let Err(refused) = international(&message.address) {
+        if let Err(refused) = international(&message.to.address) {
             return refused;
         }
         let report_url = self.twilio.report_url(message);
         let script = script(message, report_url.as_deref());
         let mut form = vec![
-            ("To", message.address.as_str()),
+            ("To", message.to.address.as_str()),
             ("From", self.from.as_str()),
             ("Twiml", script.as_str()),
             ("Timeout", RINGING_TIME),

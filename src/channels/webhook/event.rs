@@ -10,7 +10,7 @@ use pd_domain::incident::{Agent, Incident, LogEntryKind};
 use pd_domain::incident_event::EventType;
 use pd_domain::purpose::Purpose;
 use pd_domain::responder::Reply;
-use pd_pipeline::notify::transport::{AboutEntry, AboutIncident, Message};
+use pd_pipeline::notify::transport::{AboutEntry, AboutIncident, Message, MessageKind};
 use pd_wire::event::Enqueue;
 use pd_wire::webhook;
 
@@ -30,15 +30,15 @@ const UPDATE_CHARS_MAX: usize = 4096;
 /// Permanent id of the message. It contains the id of the incident or of the object that is tested, so that no two
 /// installations share one.
 pub(super) fn message_id(message: &Message) -> String {
-    let about = message.about.first().map(|about| about.id.clone());
-    format!("{}-{}", about.unwrap_or_else(|| message.recipient.to_string()), message.id)
+    let about = message.about().first().map(|about| about.id.clone());
+    format!("{}-{}", about.unwrap_or_else(|| message.to.recipient.to_string()), message.id_text())
 }
 
 /// The id of what has happened: the same for all who get it.
 fn id(message: &Message, about: &AboutIncident) -> String {
     let Purpose::Event(event) = about.purpose else { return message_id(message) };
     let entry = about.entry.as_ref().map_or(&about.id, |about| &about.id);
-    format!("{entry}-{}-{}", message.id.page().epoch(), event.part)
+    format!("{entry}-{}-{}", message.id.map_or(0, |id| id.page().epoch()), event.part)
 }
 
 /// A test message.
@@ -52,7 +52,7 @@ pub(super) fn ping(message: &Message) -> webhook::Body {
             agent: None,
             client: None,
             data: webhook::Data::Ping(webhook::Ping {
-                message: if message.shift.is_some() {
+                message: if matches!(message.kind, MessageKind::Shift(_)) {
                     notice_line(message)
                 } else {
                     "Hello from pd!".to_owned()
@@ -132,7 +132,8 @@ fn occurred_at(message: &Message, about: &AboutIncident) -> Timestamp {
     let incident = &about.incident;
     match about.purpose {
         Purpose::Responder => {
-            let asked = incident.responders.iter().find(|known| Some(known.user) == message.recipient.user());
+            let asked =
+                incident.responders.iter().find(|known| Some(known.user) == message.to.recipient.user());
             asked.map_or(message.at, |asked| asked.requested_at)
         }
         Purpose::StatusUpdate { entry } => incident.log_entry(entry).map_or(message.at, |entry| entry.at),
@@ -167,7 +168,7 @@ fn data(message: &Message, about: &AboutIncident) -> webhook::Data {
         Purpose::Responder => webhook::Data::Responder(Box::new(webhook::Responder {
             kind: "incident_responder".to_owned(),
             incident: incident(),
-            user: reference(base, "user", "users", &message.recipient.to_string(), &message.user_name),
+            user: reference(base, "user", "users", &message.to.recipient.to_string(), &message.to.name),
             escalation_policy: None,
             message: cut(why, TEXT_CHARS_MAX),
             state: "pending".to_owned(),
@@ -356,7 +357,7 @@ mod tests {
     #[test]
     fn an_event_has_the_v3_form() {
         let message = fixture::message();
-        insta::assert_json_snapshot!(body(&message, &message.about[0]), @r##"
+        insta::assert_json_snapshot!(body(&message, &message.about()[0]), @r##"
         {
           "event": {
             "id": "Q2QCLW7JVJBWFX-0-12-0",

@@ -22,7 +22,7 @@ const ID_HEADER: &str = "x-webhook-id";
 /// The body about the first incident.
 pub(super) fn body(message: &Message) -> Value {
     let body =
-        message.about.first().map_or_else(|| event::ping(message), |about| event::body(message, about));
+        message.about().first().map_or_else(|| event::ping(message), |about| event::body(message, about));
     serde_json::to_value(&body).unwrap_or_default()
 }
 
@@ -43,15 +43,15 @@ impl Transport for Webhook {
     }
 
     async fn send(&self, message: &Message) -> Outcome {
-        let body = match message.about.as_slice() {
+        let body = match message.about() {
             [] => event::ping(message),
             [about] => event::body(message, about),
             _ => return permanent("a webhook carries exactly one incident, this message several"),
         };
         let body = serde_json::to_vec(&body).expect("a body has string keys");
-        let signature = message.secret.as_ref().map(|secret| signature::sign(secret, &body));
+        let signature = message.to.secret.as_ref().map(|secret| signature::sign(secret, &body));
         let complete = |request: reqwest::RequestBuilder| {
-            let headers = message.headers.iter();
+            let headers = message.to.headers.iter();
             let request = headers.fold(request, |request, (name, value)| request.header(&**name, value));
             let request = request.header(ID_HEADER, event::message_id(message));
             match signature {
@@ -59,6 +59,6 @@ impl Transport for Webhook {
                 None => request,
             }
         };
-        self.0.post(&message.address, body, complete).await
+        self.0.post(&message.to.address, body, complete).await
     }
 }

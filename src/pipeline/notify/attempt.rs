@@ -12,10 +12,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::compose::{self, MessageContext, Recheck};
 use super::events::EventLoader;
-use super::recipient::Addressee;
 use super::send_capacity::SendPermit;
 use super::sender::{Claim, Deps};
-use super::transport::{self, Message, Transport};
+use super::transport::{self, Addressee, Message, Transport};
 use crate::overload::RetryPermit;
 
 /// How often a state that is behind is checked again.
@@ -85,7 +84,7 @@ pub(super) async fn attempt(
                 // Do not keep a state, which may be large, while a provider is slow.
                 drop(state);
                 if claim.contact.channel.spec().has_details {
-                    events.add_to(&mut message.about, &*deps.clock).await;
+                    events.add_to(message.about_mut(), &*deps.clock).await;
                 }
                 send(&message, claim, deps, transport).await
             }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_domain::channel::{Channel, Provider};
-use pd_domain::id::{IdKey, IncidentNumber, LongId};
+use pd_domain::id::{IncidentNumber, LongId};
 use pd_domain::incident::{Agent, CancelReason, Incident, Status};
 use pd_domain::incident_event::IncidentEvent;
 use pd_domain::incidents::state::State;
@@ -15,12 +15,11 @@ use pd_domain::notify::NotificationId;
 use pd_domain::purpose::Purpose;
 use pd_domain::recipient::Recipient;
 use pd_domain::responder::{Reply, Responder};
-use pd_domain::shift_notice::ShiftNoticeKind;
+use pd_domain::shift_notice::ShiftNotice;
 use pd_domain::user::Urgency;
 
-use super::recipient::Addressee;
 use super::sender::{Claim, Item};
-use super::transport::{AboutEntry, AboutIncident, AboutShift, Message};
+use super::transport::{AboutEntry, AboutIncident, AboutShift, Addressee, Message, MessageKind};
 use super::why::why;
 use crate::keyring::Keyring;
 use crate::keyring::answers::AnswerGrant;
@@ -35,10 +34,6 @@ pub struct Links {
 impl Links {
     pub fn new(public_url: &str) -> Self {
         Self { public_url: Arc::from(public_url.trim_end_matches('/')) }
-    }
-
-    pub(super) fn public_url(&self) -> Arc<str> {
-        Arc::clone(&self.public_url)
     }
 
     /// The signed URL of an incident's web page.
@@ -149,6 +144,14 @@ pub(super) struct MessageContext<'a> {
     pub(super) links: &'a Links,
 }
 
+impl MessageContext<'_> {
+    /// A message that no claim names, and that nobody can answer.
+    pub(super) fn message(&self, to: Addressee, kind: MessageKind, at: Timestamp) -> Message {
+        let public_url = Arc::clone(&self.links.public_url);
+        Message { id: None, to, kind, may_repeat: false, token: None, text: None, public_url, at }
+    }
+}
+
 /// Writes the message about `needed`, which must not be empty. `None`: the installation is not set up.
 pub(super) fn message(
     state: &State,
@@ -158,85 +161,76 @@ pub(super) fn message(
     context: &MessageContext<'_>,
     at: Timestamp,
 ) -> Option<Message> {
-    let id_key = state.account.as_ref()?.id_key;
-    let pass = LinkGrant::new(at, state.links_revoked_at, false);
+    state.account.as_ref()?;
     // The notification that was claimed first names the message, whatever comes first in its text.
     let id = claim.ids().find(|id| needed.iter().any(|needed| needed.id == *id))?;
     let token = |incidents| {
         let grant = AnswerGrant::new(claim.contact.id, incidents, at, state.links_revoked_at);
         claim.user(state).map(|_| context.keyring.sign_answer(&grant))
     };
-    // Whoever is only informed has no say in the incident.
-    let asked = needed.iter().filter(|it| it.purpose.asks());
-    let mut incidents: Vec<_> = asked.filter_map(|it| Some(it.incident.as_ref()?.number)).collect();
-    incidents.sort_unstable();
-    incidents.dedup();
-    // A token without incidents is that of a test.
-    let only_informs = incidents.is_empty() && needed.iter().any(|needed| needed.incident.is_some());
     // Each part shows how its incident stands now, so one is enough.
     let mut shown = BTreeSet::new();
-    let parts = needed.iter().filter_map(|needed| {
-        let number = needed.incident.as_ref()?.number;
-        if !shown.insert(number) && needed.purpose.informs() {
+    let parts = needed.iter().filter_map(|Needed { incident, purpose, .. }| {
+        let incident = incident.as_ref()?;
+        if !shown.insert(incident.number) && purpose.informs() {
             return None;
         }
-        let about = about(state, needed, claim.recipient, (id_key, &pass), context)?;
-        let token = if needed.purpose.asks() { token(vec![number]) } else { None };
+        let about = about(state, incident, *purpose, claim.recipient, context, at)?;
+        let token = if purpose.asks() { token(vec![incident.number]) } else { None };
         Some(AboutIncident { answer_url: token.map(|token| context.links.answer(&token)), ..about })
     });
-    Some(Message {
-        may_repeat: claim.may_repeat,
-        token: if only_informs { None } else { token(incidents) },
-        code: contact_code(state, claim, needed, context.keyring, at),
-        is_shift_test: needed.iter().any(|needed| is_shift_test(state, claim.recipient, needed.purpose)),
-        shift: needed.first().and_then(|needed| about_shift(state, needed.purpose)),
-        about: parts.collect(),
-        ..to.blank_message(id, context.links, at)
-    })
+    let parts: Vec<_> = parts.collect();
+    let (kind, token) = if parts.is_empty() {
+        // A token without incidents is that of a test.
+        (notice(state, claim, needed.first()?.purpose, context.keyring, at), token(Vec::new()))
+    } else {
+        // Whoever is only informed has no say in the incident.
+        let asked = parts.iter().filter(|about| about.purpose.asks());
+        let asked: BTreeSet<_> = asked.map(|about| about.incident.number).collect();
+        let token = if asked.is_empty() { None } else { token(asked.into_iter().collect()) };
+        (MessageKind::Incidents(parts), token)
+    };
+    Some(Message { id: Some(id), may_repeat: claim.may_repeat, token, ..context.message(to, kind, at) })
 }
 
-/// A test by hand can be answered in place of a test page that was missed.
-fn is_shift_test(state: &State, to: Recipient, purpose: Purpose) -> bool {
-    matches!(purpose, Purpose::Shift(notice) if notice.kind == ShiftNoticeKind::Test)
-        || (purpose == Purpose::Ping && to.user().is_some_and(|user| state.unanswered_test(user).is_some()))
+/// What a message about no incident is.
+fn notice(state: &State, claim: &Claim, purpose: Purpose, keyring: &Keyring, at: Timestamp) -> MessageKind {
+    if let Purpose::Shift(notice) = purpose {
+        return MessageKind::Shift(about_shift(state, notice));
+    }
+    let user = claim.user(state);
+    let method = user.and_then(|user| user.contact_method(claim.contact.id));
+    let unverified = method.filter(|method| method.health.unverified);
+    MessageKind::Test {
+        code: unverified.map(|method| keyring.contact_code(method.id, &method.address.fingerprint, at)),
+        replaces_shift_test: user.is_some_and(|user| state.unanswered_test(user.id).is_some()),
+    }
 }
 
-fn about_shift(state: &State, purpose: Purpose) -> Option<AboutShift> {
-    let Purpose::Shift(notice) = purpose else { return None };
+fn about_shift(state: &State, notice: ShiftNotice) -> AboutShift {
     let schedule = state.schedules.get(&notice.schedule);
     let shift = schedule.and_then(|schedule| state.resolve_schedule(schedule).shift(notice.at));
     let next_user = shift.as_ref().and_then(|shift| state.users.get(&shift.on_call.user));
-    Some(AboutShift {
+    AboutShift {
         kind: notice.kind,
         schedule_name: schedule.map_or_else(|| "(removed)".into(), |schedule| Arc::clone(&schedule.name)),
         at: notice.at,
         until: shift.map(|shift| shift.span.end).filter(|end| *end < Timestamp::MAX),
         next_user: next_user.map(|user| Arc::clone(&user.name)),
-    })
+    }
 }
 
-/// The code for a contact method that nobody has confirmed yet, if this is a test of it.
-fn contact_code(
-    state: &State,
-    claim: &Claim,
-    needed: &[Needed],
-    keyring: &Keyring,
-    at: Timestamp,
-) -> Option<String> {
-    let method = claim.user(state)?.contact_method(claim.contact.id)?;
-    let is_test = needed.iter().all(|needed| needed.purpose == Purpose::Ping);
-    (is_test && method.health.unverified)
-        .then(|| keyring.contact_code(method.id, &method.address.fingerprint, at))
-}
-
+/// An incident as a message that was sent at `sent_at` shows it. `None`: the installation is not set up.
 pub(super) fn about(
     state: &State,
-    needed: &Needed,
-    to: Recipient,
-    (id_key, pass): (IdKey, &LinkGrant),
+    incident: &Arc<Incident>,
+    purpose: Purpose,
+    recipient: Recipient,
     context: &MessageContext<'_>,
+    sent_at: Timestamp,
 ) -> Option<AboutIncident> {
-    let incident = needed.incident.as_ref()?;
+    let id_key = state.account.as_ref()?.id_key;
+    let pass = LinkGrant::new(sent_at, state.links_revoked_at, false);
     let id = id_key.encode(LongId::Incident(incident.number));
     let gone = || Arc::from("(removed)");
     let name_of = |user| state.users.get(&user).map_or_else(gone, |user| Arc::clone(&user.name));
@@ -255,19 +249,16 @@ pub(super) fn about(
     };
     Some(AboutIncident {
         self_url: context.links.resource(&id),
-        html_url: context.links.page(incident.number, pass, context.keyring),
+        html_url: context.links.page(incident.number, &pass, context.keyring),
         answer_url: None,
         id,
         service_name: state.services.get(&incident.service).map_or_else(gone, |s| Arc::clone(&s.name)),
         policy_name: state.policies.get(&incident.policy).map_or_else(gone, |p| Arc::clone(&p.name)),
         teams: state.teams.referrers(incident.policy).map(|team| (team.id, Arc::clone(&team.name))).collect(),
         assignees: incident.assignments.iter().map(|a| (a.user, name_of(a.user))).collect(),
-        entry: match needed.purpose {
-            Purpose::Event(event) => entry(event),
-            _ => None,
-        },
-        purpose: needed.purpose,
-        explanation: why(state, needed.purpose, incident, to.user()),
+        entry: if let Purpose::Event(event) = purpose { entry(event) } else { None },
+        purpose,
+        explanation: why(state, purpose, incident, recipient.user()),
         events: Vec::new(),
         incident: Arc::clone(incident),
     })

@@ -13,30 +13,46 @@ use pd_domain::recipient::Recipient;
 use pd_domain::user::Urgency;
 use uuid::Uuid;
 
-use crate::notify::transport::{AboutIncident, Message};
+use crate::notify::transport::{AboutIncident, Addressee, Message, MessageKind};
 
 const OPENED: Timestamp = Timestamp::from_millis(1_767_596_400_250);
 
 /// A page about one incident, to Ann.
 pub fn message() -> Message {
+    message_about(vec![about(7, "disk full on db1")])
+}
+
+/// The same page, at another address.
+pub fn message_to(address: impl Into<String>) -> Message {
+    let mut message = message();
+    message.to.address = address.into();
+    message
+}
+
+/// A test message, which may contain the code for a new address.
+pub fn test_message(code: Option<&str>) -> Message {
+    let kind = MessageKind::Test { code: code.map(str::to_owned), replaces_shift_test: false };
+    Message { kind, ..message() }
+}
+
+pub fn message_about(about: Vec<AboutIncident>) -> Message {
     Message {
-        id: NotificationId::new(PageId::new(0, 12), 0),
-        recipient: Recipient::User("PANN001".parse().expect("an id")),
-        user_name: "Ann Ångström".into(),
-        zone: Zone::named_or_utc("Europe/Berlin"),
-        address: "ann@example.com".to_owned(),
-        secret: None,
-        headers: Vec::new(),
+        id: Some(NotificationId::new(PageId::new(0, 12), 0)),
+        to: Addressee {
+            recipient: Recipient::User("PANN001".parse().expect("an id")),
+            name: "Ann Ångström".into(),
+            zone: Zone::named_or_utc("Europe/Berlin"),
+            address: "ann@example.com".to_owned(),
+            secret: None,
+            headers: Vec::new(),
+            wants_short: false,
+        },
+        kind: MessageKind::Incidents(about),
         may_repeat: false,
         token: Some("tokenofall".to_owned()),
-        code: None,
-        is_shift_test: false,
-        shift: None,
-        is_short: false,
         text: None,
         public_url: "https://pd.example.com".into(),
         at: OPENED,
-        about: vec![about(7, "disk full on db1")],
     }
 }
 

@@ -5,19 +5,16 @@ use std::sync::Arc;
 use pd_base::clock::SharedClock;
 use pd_domain::channel::Channel;
 use pd_domain::id::{ContactMethodId, UserId};
-use pd_domain::incident::{Incident, PageId, Status};
+use pd_domain::incident::{Incident, Status};
 use pd_domain::incidents::state::State;
-use pd_domain::notify::NotificationId;
 use pd_domain::purpose::Purpose;
 use pd_domain::recipient::Recipient;
 
-use super::compose::{self, Links, MessageContext, Needed};
+use super::compose::{self, Links, MessageContext};
 use super::events::EventLoader;
-use super::recipient::Addressee;
-use super::transport::Message;
+use super::transport::{Addressee, Message, MessageKind};
 use crate::keyring::Keyring;
 use crate::keyring::answers::AnswerGrant;
-use crate::keyring::links::LinkGrant;
 
 pub struct Previewer {
     pub keyring: Arc<Keyring>,
@@ -36,8 +33,7 @@ impl Previewer {
         incident: &Arc<Incident>,
         channel: Channel,
     ) -> Option<Message> {
-        let (id_key, user, now) = (state.account.as_ref()?.id_key, state.users.get(&user)?, self.clock.now());
-        let id = NotificationId::new(PageId::new(0, 0), 0);
+        let (user, now) = (state.users.get(&user)?, self.clock.now());
         let purpose = match incident.status {
             Status::Acknowledged => Purpose::Reminder,
             Status::Triggered | Status::Resolved { .. } if incident.escalation.level > 1 => {
@@ -54,17 +50,15 @@ impl Previewer {
             state.links_revoked_at,
         );
         let token = self.keyring.sign_answer(&grant);
-        let pass = LinkGrant::new(now, state.links_revoked_at, false);
         let context = MessageContext { keyring: &self.keyring, links: &self.links };
-        let needed = Needed { id, incident: Some(Arc::clone(incident)), purpose };
         let mut about =
-            vec![compose::about(state, &needed, Recipient::User(user.id), (id_key, &pass), &context)?];
+            vec![compose::about(state, incident, purpose, Recipient::User(user.id), &context, now)?];
         about[0].answer_url = Some(self.links.answer(&token));
         if channel.spec().has_details {
             self.events.add_to(&mut about, &*self.clock).await;
         }
-        let blank = Addressee::of_user(user, String::new()).blank_message(id, &self.links, now);
-        let is_short = method.is_some_and(|method| method.send_short_email);
-        Some(Message { token: Some(token), is_short, about, ..blank })
+        let wants_short = method.is_some_and(|method| method.send_short_email);
+        let to = Addressee { wants_short, ..Addressee::of_user(user, String::new()) };
+        Some(Message { token: Some(token), ..context.message(to, MessageKind::Incidents(about), now) })
     }
 }

@@ -5,31 +5,18 @@ use std::sync::Arc;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::incidents::state::State;
-use pd_domain::notify::NotificationId;
 use pd_domain::purpose::Purpose;
 use pd_domain::recipient::Recipient;
 use pd_domain::sealed::Sealed;
 use pd_domain::subscriber::{Endpoint, Subscriber};
 use pd_domain::user::User;
 
-use super::compose::Links;
 use super::sender::Claim;
-use super::transport::Message;
+use super::transport::Addressee;
 use crate::keyring::{self, Keyring};
 
 /// Names the object whose subscription a message belongs to, as in PagerDuty.
 const SUBSCRIPTION_HEADER: &str = "x-webhook-subscription";
-
-pub(super) struct Addressee {
-    recipient: Recipient,
-    name: Arc<str>,
-    zone: Zone,
-    pub(super) address: String,
-    /// Proves the sender there.
-    secret: Option<String>,
-    headers: Vec<(Arc<str>, String)>,
-    wants_short: bool,
-}
 
 impl Addressee {
     /// Opens the latest address of the claim's contact method, or that of the page if the method has another type by now.
@@ -99,29 +86,6 @@ impl Addressee {
                 .collect::<Result<_, keyring::Error>>()?,
             wants_short: false,
         }))
-    }
-
-    /// A message that says nothing yet.
-    pub(super) fn blank_message(self, id: NotificationId, links: &Links, at: Timestamp) -> Message {
-        Message {
-            id,
-            recipient: self.recipient,
-            user_name: self.name,
-            zone: self.zone,
-            address: self.address,
-            secret: self.secret,
-            headers: self.headers,
-            may_repeat: false,
-            token: None,
-            code: None,
-            is_shift_test: false,
-            shift: None,
-            is_short: self.wants_short,
-            text: None,
-            public_url: links.public_url(),
-            at,
-            about: Vec::new(),
-        }
     }
 }
 

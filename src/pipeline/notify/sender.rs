@@ -32,9 +32,9 @@ use super::breaker::Breaker;
 use super::compose::{self, Links};
 use super::events::EventLoader;
 use super::metrics::Metrics;
-use super::recipient::{Addressee, unsubscribed};
+use super::recipient::unsubscribed;
 use super::send_capacity::{SendCapacity, SendPermit};
-use super::transport::Transport;
+use super::transport::{Addressee, Transport};
 use crate::keyring::Keyring;
 use crate::overload::RetryBudget;
 

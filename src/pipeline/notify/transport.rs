@@ -17,11 +17,28 @@ use pd_domain::user::Urgency;
 /// A message that is ready to be sent: its address is open, and its content is the latest known.
 #[derive(Clone, Debug)]
 pub struct Message {
-    /// Identifies the message; the same on each attempt, so that receivers can detect duplicates.
-    pub id: NotificationId,
+    /// The same on each attempt, so that receivers can detect duplicates. `None`: a preview, or an update of a message
+    /// that was sent.
+    pub id: Option<NotificationId>,
+    pub to: Addressee,
+    pub kind: MessageKind,
+    /// Whether an earlier message of unknown outcome may have said the same; the text mentions it.
+    pub may_repeat: bool,
+    /// Answers name the recipient and the incidents by this; `None`: nobody can answer.
+    pub token: Option<String>,
+    /// What the channel's template says instead of the built-in text.
+    pub text: Option<Arc<str>>,
+    /// What the URLs of this installation begin with, without a slash at the end.
+    pub public_url: Arc<str>,
+    /// When this attempt began.
+    pub at: Timestamp,
+}
+
+/// Who gets a message, and where.
+#[derive(Clone, Debug)]
+pub struct Addressee {
     pub recipient: Recipient,
-    pub user_name: Arc<str>,
-    /// The user's time zone.
+    pub name: Arc<str>,
     pub zone: Zone,
     /// The e-mail address or URL. Contact data: never logged.
     pub address: String,
@@ -29,36 +46,67 @@ pub struct Message {
     pub secret: Option<String>,
     /// Additional headers of an HTTP request. Never logged.
     pub headers: Vec<(Arc<str>, String)>,
-    /// Whether an earlier message of unknown outcome may have said the same; the text mentions it.
-    pub may_repeat: bool,
-    /// Answers name the recipient and the incidents by this; `None`: nobody can answer.
-    pub token: Option<String>,
-    /// Confirms the address to whoever gets it; only in a test of a new one.
-    pub code: Option<String>,
-    /// Whether it is a test that the reader is to answer before a shift.
-    pub is_shift_test: bool,
-    /// What it says if it is about a shift.
-    pub shift: Option<AboutShift>,
     /// Whether the reader wants a mail that fits a pager or a text message.
-    pub is_short: bool,
-    /// What the channel's template says instead of the built-in text.
-    pub text: Option<Arc<str>>,
-    /// What the URLs of this installation begin with, without a slash at the end.
-    pub public_url: Arc<str>,
-    /// When this attempt began.
-    pub at: Timestamp,
-    /// One incident, or several that are bundled, the most urgent first. Tests and messages about shifts have none.
-    pub about: Vec<AboutIncident>,
+    pub wants_short: bool,
+}
+
+#[derive(Clone, Debug)]
+pub enum MessageKind {
+    /// One incident, or several that are bundled, the most urgent first.
+    Incidents(Vec<AboutIncident>),
+    /// A shift starts or ends, or its test page is due.
+    Shift(AboutShift),
+    /// A user tests whether messages arrive.
+    Test {
+        /// Confirms a new address to whoever gets it.
+        code: Option<String>,
+        /// Whether the reader can answer it in place of a shift's test page that was missed.
+        replaces_shift_test: bool,
+    },
 }
 
 impl Message {
+    /// The incidents that it is about; tests and messages about shifts have none.
+    pub fn about(&self) -> &[AboutIncident] {
+        match &self.kind {
+            MessageKind::Incidents(about) => about,
+            MessageKind::Shift(_) | MessageKind::Test { .. } => &[],
+        }
+    }
+
+    pub fn about_mut(&mut self) -> &mut [AboutIncident] {
+        match &mut self.kind {
+            MessageKind::Incidents(about) => about,
+            MessageKind::Shift(_) | MessageKind::Test { .. } => &mut [],
+        }
+    }
+
+    /// Its id as receivers and templates see it; zeros if it has none.
+    pub fn id_text(&self) -> String {
+        self.id.map_or_else(|| "0-0-0".to_owned(), |id| id.to_string())
+    }
+
+    /// The page on which the reader answers about all of it.
+    pub fn answer_url(&self) -> Option<String> {
+        Some(format!("{}/a/{}", self.public_url, self.token.as_ref()?))
+    }
+
+    /// Whether it is a test that the reader is to answer before a shift.
+    pub fn is_shift_test(&self) -> bool {
+        match &self.kind {
+            MessageKind::Incidents(_) => false,
+            MessageKind::Shift(shift) => shift.kind == ShiftNoticeKind::Test,
+            MessageKind::Test { replaces_shift_test, .. } => *replaces_shift_test,
+        }
+    }
+
     /// Whether it should get through quiet hours. Nobody is woken to hear that all is well.
     pub fn is_loud(&self) -> bool {
         let is_loud = |about: &AboutIncident| {
             let is_handled = about.purpose.informs() && about.incident.status != Status::Triggered;
             about.incident.urgency == Urgency::High && !is_handled
         };
-        self.is_shift_test || self.about.iter().any(is_loud)
+        self.is_shift_test() || self.about().iter().any(is_loud)
     }
 }
 

@@ -13,22 +13,19 @@ use pd_base::clock::{SharedClock, within};
 use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
 use pd_domain::id::{ContactMethodId, IncidentNumber, UserId};
-use pd_domain::incident::{Incident, LogEntry, LogEntryKind, NotifyOutcome, PageId, Status};
+use pd_domain::incident::{Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
 use pd_domain::incidents::state::State;
-use pd_domain::notify::NotificationId;
 use pd_domain::purpose::{Audience, Purpose};
 use pd_domain::recipient::Recipient;
 use pd_domain::responder::{Reply, Responder};
 use tokio::sync::watch;
 
-use super::compose::{self, Links, MessageContext, Needed};
+use super::compose::{self, Links, MessageContext};
 use super::events::EventLoader;
-use super::recipient::Addressee;
-use super::transport::{Message, SentMessages, Updated};
+use super::transport::{AboutIncident, Addressee, Message, MessageKind, SentMessages, Updated};
 use super::why;
 use crate::keyring::Keyring;
 use crate::keyring::answers::AnswerGrant;
-use crate::keyring::links::LinkGrant;
 
 /// Changes within this time are shown together: an answer changes an incident several times.
 const ROUND_MIN: Duration = Duration::from_millis(200);
@@ -119,7 +116,7 @@ async fn round(deps: &Deps, state: &State, due: &mut BTreeMap<MessageKey, Due>) 
         let updated = match (deps.channels.get(&key.0), sent.get(&key)) {
             (Some(provider), Some(sent)) => match message(deps, state, sent) {
                 Some(mut message) => {
-                    deps.events.add_to(&mut message.about, &*deps.clock).await;
+                    deps.events.add_to(message.about_mut(), &*deps.clock).await;
                     provider.update(&key.1, &message).await
                 }
                 None => Updated::Finally,
@@ -207,54 +204,45 @@ fn sent_messages(state: &State) -> BTreeMap<MessageKey, SentMessage> {
 
 /// The message as it would be written now.
 fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
-    let id_key = state.account.as_ref()?.id_key;
-    let pass = LinkGrant::new(sent.sent_at, state.links_revoked_at, false);
     let context = MessageContext { keyring: &deps.keyring, links: &deps.links };
-    // Only new messages have ids.
-    let id = NotificationId::new(PageId::new(0, 0), 0);
-    let blank = |to: Addressee| to.blank_message(id, &deps.links, deps.clock.now());
-    let (Recipient::User(user), Some(contact_method)) = (sent.recipient, sent.contact_method) else {
-        let team = Addressee::of_object(state, sent.recipient, &deps.keyring).ok()??;
-        let about = sent.incidents.iter().filter_map(|number| {
-            let needed =
-                Needed { id, incident: state.incidents.get(number).cloned(), purpose: Purpose::Post };
-            compose::about(state, &needed, sent.recipient, (id_key, &pass), &context)
-        });
-        return Some(Message { about: about.collect(), ..blank(team) });
+    let to = match sent.recipient.user() {
+        Some(user) => {
+            let user = state.users.get(&user)?;
+            let method = user.contact_method(sent.contact_method?)?;
+            Addressee::of_user(user, deps.keyring.open(&user.key, &method.address).ok()?)
+        }
+        None => Addressee::of_object(state, sent.recipient, &deps.keyring).ok()??,
     };
-    let user = state.users.get(&user)?;
     let token = |incidents| {
-        let grant = AnswerGrant { contact_method, incidents, sent_at: sent.sent_at };
-        deps.keyring.sign_answer(&grant)
+        let grant = AnswerGrant { contact_method: sent.contact_method?, incidents, sent_at: sent.sent_at };
+        Some(deps.keyring.sign_answer(&grant))
     };
-    let address = user.contact_method(contact_method).map(|it| deps.keyring.open(&user.key, &it.address));
-    let address = address.transpose().ok()??;
-    // Whoever only subscribes to status updates has no say in the incident, and keeps their text.
-    let responds = |number: &&IncidentNumber| {
-        let incident = state.incidents.get(*number);
-        incident.is_some_and(|incident| has_responded(incident, user.id))
+    let about = |number: &IncidentNumber| {
+        let incident = state.incidents.get(number)?;
+        let purpose = purpose_for(sent.recipient, incident)?;
+        let about = compose::about(state, incident, purpose, sent.recipient, &context, sent.sent_at)?;
+        Some(AboutIncident {
+            explanation: why::status(state, incident).or(about.explanation),
+            answer_url: token(vec![*number]).map(|token| deps.links.answer(&token)),
+            ..about
+        })
     };
-    let incidents: Vec<_> = sent.incidents.iter().filter(responds).copied().collect();
-    if incidents.is_empty() {
+    let about: Vec<_> = sent.incidents.iter().filter_map(about).collect();
+    if about.is_empty() {
         return None;
     }
-    let about = incidents.iter().filter_map(|number| {
-        let incident = Arc::clone(state.incidents.get(number)?);
-        let explanation = why::status(state, &incident);
-        let is_asked = |it: &Responder| it.user == user.id && it.reply == Reply::Pending;
-        let is_responder = incident.responders.iter().any(is_asked);
-        let purpose = if is_responder { Purpose::Responder } else { Purpose::Triggered };
-        let needed = Needed { id, incident: Some(incident), purpose };
-        let mut about = compose::about(state, &needed, sent.recipient, (id_key, &pass), &context)?;
-        about.explanation = explanation.or(about.explanation);
-        about.answer_url = Some(deps.links.answer(&token(vec![*number])));
-        Some(about)
-    });
-    Some(Message {
-        token: Some(token(incidents.clone())),
-        about: about.collect(),
-        ..blank(Addressee::of_user(user, address))
-    })
+    let token = token(about.iter().map(|about| about.incident.number).collect());
+    Some(Message { token, ..context.message(to, MessageKind::Incidents(about), deps.clock.now()) })
+}
+
+/// `None`: the user only subscribes to status updates, has no say in the incident, and keeps their text.
+fn purpose_for(recipient: Recipient, incident: &Incident) -> Option<Purpose> {
+    let Some(user) = recipient.user() else { return Some(Purpose::Post) };
+    let is_asked = |responder: &Responder| responder.user == user && responder.reply == Reply::Pending;
+    if incident.responders.iter().any(is_asked) {
+        return Some(Purpose::Responder);
+    }
+    has_responded(incident, user).then_some(Purpose::Triggered)
 }
 
 /// Whether the user was ever responsible for the incident, or asked to help.

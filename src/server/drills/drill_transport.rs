@@ -39,7 +39,7 @@ impl Transport for DrillTransport {
             // Nothing has left the process, so it was certainly not delivered.
             return Outcome::Retry { after: None, reason: "a drill treats the provider as down".into() };
         }
-        if self.channel.spec().canary == Some(message.address.as_str()) {
+        if self.channel.spec().canary == Some(message.to.address.as_str()) {
             return Outcome::Sent { receipt: "a canary, seen by the drill".into() };
         }
         self.provider.send(message).await

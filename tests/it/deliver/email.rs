@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use pd_channels::email::{Email, EmailConfig, Error, Relay};
-use pd_pipeline::notify::transport::{Outcome, Transport};
+use pd_pipeline::notify::transport::{MessageKind, Outcome, Transport};
 
 use super::{clock, outcome_text};
 use pd_kit::doubles::relay::{RelayKind, Restriction};
@@ -98,7 +98,7 @@ async fn a_mail_that_was_not_written_to_its_end_was_surely_not_taken() {
     let mut message = fixture::message();
     let mut about = fixture::about(7, "disk full");
     about.service_name = "x".repeat(3_000_000).into();
-    message.about = vec![about];
+    message.kind = MessageKind::Incidents(vec![about]);
     let server = Server::start();
     for behaviour in [Behaviour::Hang, Behaviour::Reset] {
         server.set_behaviour(Phase::Body, behaviour);
@@ -272,7 +272,7 @@ async fn a_relay_hears_what_it_offers_to_hear() {
     assert!(said.contains("bytes, and the relay takes 100 at most"), "{said}");
 
     let mut message = fixture::message();
-    message.address = "änn@example.com".to_owned();
+    message.to.address = "änn@example.com".to_owned();
     let (ascii, utf8) = (server(&[]), server(&["SMTPUTF8"]));
     let email = Email::new(config(&[ascii.url(), utf8.url()], LONG_TIMEOUT), clock()).unwrap();
     assert_eq!(outcome_text(&email.send(&message).await).0, "sent");

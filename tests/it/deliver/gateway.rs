@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use pd_domain::channel::Channel;
-use pd_pipeline::notify::transport::{Message, Outcome};
+use pd_pipeline::notify::transport::{Message, MessageKind, Outcome};
 use serde_json::{Value, json};
 use url::form_urlencoded;
 
@@ -142,9 +142,9 @@ impl Example {
 }
 
 /// Has everything that a careless template would stumble over.
-fn message() -> Message {
+fn message(address: &str) -> Message {
     let title = "disk \"C:\\\" is <full> & *hot* @all [x](http://evil.example.com)";
-    Message { about: vec![fixture::about(7, title)], ..fixture::message() }
+    Message { kind: MessageKind::Incidents(vec![fixture::about(7, title)]), ..fixture::message_to(address) }
 }
 
 #[tokio::test]
@@ -157,7 +157,7 @@ async fn each_example_speaks_the_language_of_its_provider() {
         let transports = transports(&config.replacen("\nurl = ", "\ntimeout = \"20s\"\nurl = ", 1));
         let send = async |to: &str| {
             let (channel, address) = example.address(to);
-            let outcome = transports.by_channel[&channel].send(&Message { address, ..message() }).await;
+            let outcome = transports.by_channel[&channel].send(&message(&address)).await;
             let (word, said) = outcome_text(&outcome);
             assert!(!said.contains(SECRET) && (word == "sent" || !said.contains(to)), "{name}: {said}");
             (word, said, outcome)
@@ -206,7 +206,7 @@ async fn a_gateway_that_cannot_be_used_says_what_to_change() {
         ("other:x", "404", "settings in the server's configuration"),
         ("missing:x", "no gateway `missing`", "add [deliver.gateway.NAME]"),
     ] {
-        let message = Message { address: address.to_owned(), ..message() };
+        let message = message(address);
         let (word, said) = outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await);
         assert!(word == "retry" && said.contains(reason), "{address}: {word} {said}");
         let statuses = transports.providers[&Channel::Gateway].statuses();
@@ -233,7 +233,7 @@ async fn a_program_gets_the_message_and_says_what_became_of_it() {
     );
     let transports = transports(&program(folder.path(), &script, "timeout = \"20s\""));
     let send = async |to: &str| {
-        let message = Message { address: format!("own:{to}"), ..message() };
+        let message = message(&format!("own:{to}"));
         outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await)
     };
     for (code, expected) in
@@ -262,7 +262,7 @@ async fn a_program_without_a_result_is_ended_with_all_that_it_started() {
     let pids = folder.path().join("pids");
     let script = format!("sleep 1000 & echo $! $$ > {}; wait\n", pids.display());
     let transports = transports(&program(folder.path(), &script, "timeout = \"2s\"\nprocesses = 1"));
-    let message = Message { address: "own:x".to_owned(), ..message() };
+    let message = message("own:x");
     let (word, said) = outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await);
     assert!(word == "unknown" && said.contains("after 2 s"), "{word} {said}");
     for pid in fs::read_to_string(pids).unwrap().split_whitespace() {
@@ -287,7 +287,7 @@ async fn the_example_of_a_modem_queues_a_text_message() {
     let called = format!("\"/bin/sh\", \"{}\"", script.display());
     let config = read_example("modem").replace("\"/usr/bin/gammu-smsd-inject\"", &called);
     let transports = transports(&config);
-    let message = Message { address: NUMBER.to_owned(), ..message() };
+    let message = message(NUMBER);
     let outcome = outcome_text(&transports.by_channel[&Channel::Sms].send(&message).await);
     assert_eq!(outcome, ("sent", "Written message with ID 7".to_owned()));
     let sent = fs::read_to_string(folder.path().join("sent")).unwrap();

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use pd_channels::ntfy::{Ntfy, Settings};
 use pd_channels::receivers;
-use pd_pipeline::notify::transport::{Message, Outcome, Transport as _};
+use pd_pipeline::notify::transport::{Outcome, Transport as _};
 use serde_json::json;
 
 use super::paging::{self, SOON, status};
@@ -70,8 +70,8 @@ async fn send(server: &Server, topic: &str, token: Option<&str>, hangs: bool) ->
     let receivers =
         receivers::Settings { allow: vec!["127.0.0.0/8".parse().unwrap()], timeout: super::timeout(hangs) };
     let settings = Settings { server: Some(server.url().parse().unwrap()), token_file: None, receivers };
-    let message =
-        Message { address: topic.to_owned(), secret: token.map(str::to_owned), ..fixture::message() };
+    let mut message = fixture::message_to(topic);
+    message.to.secret = token.map(str::to_owned);
     Ntfy::new(&settings, clock()).unwrap().send(&message).await
 }
 

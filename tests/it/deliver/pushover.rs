@@ -2,7 +2,6 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use pd_domain::channel::Channel;
-use pd_pipeline::notify::transport::Message;
 
 use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, status, transports};
@@ -52,7 +51,7 @@ async fn what_an_answer_means() {
         failure.into_iter().for_each(|failure| server.fail_once(failure));
         let transports =
             transports(&config(&server, token, &super::timeout_setting(failure == Some(Failure::Hang))));
-        let message = Message { address: user.to_owned(), ..fixture::message() };
+        let message = fixture::message_to(user);
         let outcome = transports.by_channel[&Channel::Pushover].send(&message).await;
         let (word, said) = outcome_text(&outcome);
         assert_eq!(word, expected, "{failure:?}: {said}");

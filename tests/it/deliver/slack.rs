@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use pd_domain::channel::Channel;
-use pd_pipeline::notify::transport::{Message, Outcome};
+use pd_pipeline::notify::transport::Outcome;
 use serde_json::{Value, json};
 
 use super::outcome_text;
@@ -56,7 +56,7 @@ async fn what_an_answer_means() {
         let config = config(&server, folder.path(), &[("token_file", token)])
             + &super::timeout_setting(failure == Some(Failure::Hang));
         let transports = transports(&config);
-        let message = Message { address: member.to_owned(), ..fixture::message() };
+        let message = fixture::message_to(member);
         let outcome = transports.by_channel[&Channel::Slack].send(&message).await;
         let (word, said) = outcome_text(&outcome);
         assert_eq!(word, expected, "{failure:?} {member}: {said}");
@@ -74,7 +74,7 @@ async fn messages_keep_to_slacks_limits() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start();
     let transports = transports(&config(&server, folder.path(), &[("token_file", TOKEN)]));
-    let message = Message { address: ANN.to_owned(), ..fixture::message() };
+    let message = fixture::message_to(ANN);
     for _ in 0..5 {
         let outcome = transports.by_channel[&Channel::Slack].send(&message).await;
         assert_eq!(outcome_text(&outcome).0, "sent");

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use pd_domain::channel::Channel;
-use pd_pipeline::notify::transport::{Message, Outcome};
+use pd_pipeline::notify::transport::Outcome;
 
 use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, transports};
@@ -30,7 +30,7 @@ async fn what_an_answer_means() {
         failure.into_iter().for_each(|failure| server.fail_once(failure));
         let transports =
             transports(&(CONFIG.to_owned() + &super::timeout_setting(failure == Some(Failure::Hang))));
-        let message = Message { address: server.url(), ..fixture::message() };
+        let message = fixture::message_to(server.url());
         let outcome = transports.by_channel[&Channel::Teams].send(&message).await;
         let (word, said) = outcome_text(&outcome);
         assert_eq!(word, expected, "{failure:?}: {said}");

@@ -44,7 +44,7 @@ async fn what_an_answer_means() {
         failure.into_iter().for_each(|failure| server.fail_once(failure));
         let transports =
             transports(&config(&server, token, &super::timeout_setting(failure == Some(Failure::Hang))));
-        let message = Message { address: chat.to_string(), ..fixture::message() };
+        let message = fixture::message_to(chat.to_string());
         let outcome = transports.by_channel[&Channel::Telegram].send(&message).await;
         let (word, said) = outcome_text(&outcome);
         assert_eq!(word, expected, "{failure:?}: {said}");
@@ -69,7 +69,7 @@ async fn a_button_names_any_incident() {
         let now = Timestamp::from_millis(4_200_000_000_000);
         let grant = AnswerGrant::new(contact, vec![IncidentNumber::new(number)], now, Timestamp::EPOCH);
         let token = Some(Keyring::new([7; 32]).sign_answer(&grant));
-        let message = Message { address: ANN.to_string(), token, ..fixture::message() };
+        let message = Message { token, ..fixture::message_to(ANN.to_string()) };
         let outcome = transports.by_channel[&Channel::Telegram].send(&message).await;
         assert_eq!(outcome_text(&outcome).0, "sent", "{number}");
         let rows = server.messages()[n]["reply_markup"]["inline_keyboard"].clone();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pd_channels::Transports;
 use pd_domain::channel::Channel;
-use pd_pipeline::notify::transport::{Message, Outcome};
+use pd_pipeline::notify::transport::Outcome;
 use pd_server::config::Config;
 use serde_json::{Value, json};
 
@@ -123,7 +123,7 @@ async fn what_an_answer_means() {
             config(&server, &token_file, &super::timeout_setting(failure == Some(Failure::AcceptAndHang)));
         let transports =
             Transports::new(&Config::parse("pd.toml", &config).unwrap().deliver, &clock()).unwrap();
-        let message = Message { address: to.to_owned(), ..fixture::message() };
+        let message = fixture::message_to(to);
         let outcome = transports.by_channel[&channel].send(&message).await;
         let (word, text) = outcome_text(&outcome);
         assert_eq!(word, expected, "{to} {failure:?}: {text}");

@@ -8,7 +8,7 @@ use futures_util::{StreamExt, stream};
 use pd_channels::receivers::Settings;
 use pd_channels::webhook::Webhook;
 use pd_domain::notify::NotificationId;
-use pd_pipeline::notify::transport::{Message, Outcome, Transport};
+use pd_pipeline::notify::transport::{Outcome, Transport};
 
 use super::{clock, outcome_text};
 use pd_kit::doubles::http::{Reply, Server};
@@ -22,18 +22,17 @@ fn webhook(allow: &[&str], timeout: Duration) -> Webhook {
     Webhook::new(Settings { allow, timeout }, clock()).unwrap()
 }
 
-fn message(url: &str) -> Message {
-    Message { address: url.to_owned(), ..fixture::message() }
-}
-
 #[tokio::test]
 async fn what_is_posted() {
     let server = Server::start();
-    let mut signed = message(&server.url());
-    signed.secret = Some("shared secret".to_owned());
+    let mut signed = fixture::message_to(&server.url());
+    signed.to.secret = Some("shared secret".to_owned());
     let webhook = webhook(&["127.0.0.0/8"], LONG_TIMEOUT);
     assert_eq!(webhook.send(&signed).await, Outcome::Sent { receipt: "202 Accepted".into() });
-    assert_eq!(webhook.send(&message(&server.url())).await, Outcome::Sent { receipt: "202 Accepted".into() });
+    assert_eq!(
+        webhook.send(&fixture::message_to(&server.url())).await,
+        Outcome::Sent { receipt: "202 Accepted".into() }
+    );
     let requests = server.wait_for(2, LONG_TIMEOUT);
     let request = &requests[0];
     assert_eq!((request.method.as_str(), request.path.as_str()), ("POST", "/hook"));
@@ -77,7 +76,7 @@ async fn what_an_answer_means() {
         server.reply_with(mode.clone());
         let timeout = if mode == Reply::Hang { SHORT_TIMEOUT } else { LONG_TIMEOUT };
         let webhook = webhook(&["127.0.0.1"], timeout);
-        let outcome = webhook.send(&message(&server.url())).await;
+        let outcome = webhook.send(&fixture::message_to(&server.url())).await;
         let (word, said) = outcome_text(&outcome);
         assert_eq!(word, expected, "{mode:?}: {said}");
         if let Outcome::Retry { after: wish, .. } = outcome {
@@ -94,7 +93,8 @@ async fn what_an_answer_means() {
 #[tokio::test]
 async fn nothing_listens() {
     let url = Server::start().url();
-    let (word, said) = outcome_text(&webhook(&["127.0.0.1"], LONG_TIMEOUT).send(&message(&url)).await);
+    let (word, said) =
+        outcome_text(&webhook(&["127.0.0.1"], LONG_TIMEOUT).send(&fixture::message_to(&url)).await);
     assert_eq!(word, "retry", "{said}");
     assert!(said.contains("Connection refused") && !said.contains("/hook"), "{said}");
 }
@@ -132,7 +132,8 @@ async fn private_addresses_are_refused_however_they_are_written() {
         "LOCALHOST",
         "user:password@localhost",
     ] {
-        let (word, said) = outcome_text(&webhook.send(&message(&format!("http://{host}:{port}/"))).await);
+        let (word, said) =
+            outcome_text(&webhook.send(&fixture::message_to(&format!("http://{host}:{port}/"))).await);
         assert_eq!(word, "permanent", "{host}: {said}");
         assert!(said.contains("to allow it, add \""), "{host}: {said}");
     }
@@ -143,7 +144,7 @@ async fn private_addresses_are_refused_however_they_are_written() {
 async fn a_name_may_lead_to_an_allowed_address() {
     let server = Server::start();
     let url = format!("http://localhost:{}/hook", server.address().port());
-    let outcome = webhook(&["127.0.0.0/8", "::1"], LONG_TIMEOUT).send(&message(&url)).await;
+    let outcome = webhook(&["127.0.0.0/8", "::1"], LONG_TIMEOUT).send(&fixture::message_to(&url)).await;
     assert_eq!(outcome_text(&outcome).0, "sent", "{outcome:?}");
 }
 
@@ -157,7 +158,7 @@ async fn what_is_no_web_address_is_refused() {
         ("file:///etc/passwd", "invalid URL: it begins with file, not http or https"),
         ("http://", "invalid URL: empty host"),
     ] {
-        let outcome = webhook.send(&message(url)).await;
+        let outcome = webhook.send(&fixture::message_to(url)).await;
         assert_eq!(outcome, Outcome::Permanent { reason: expected.into() }, "{url}");
     }
 }
@@ -170,8 +171,8 @@ async fn connections_are_used_again() {
     let (count, at_once) = (10_000, 32);
     let sent = stream::iter(0..count)
         .map(|n| {
-            let (webhook, mut message) = (webhook.clone(), message(&url));
-            message.id = NotificationId::new(message.id.page(), n);
+            let (webhook, mut message) = (webhook.clone(), fixture::message_to(&url));
+            message.id = message.id.map(|id| NotificationId::new(id.page(), n));
             async move { webhook.send(&message).await }
         })
         .buffer_unordered(at_once)

@@ -81,7 +81,7 @@ impl Transport for FakeTransport {
         if way == TransportMode::Broken {
             return Outcome::Retry { after: None, reason: Arc::from("no route") };
         }
-        self.sent.lock().unwrap().push((self.process, self.channel, message.id));
+        self.sent.lock().unwrap().push((self.process, self.channel, message.id.unwrap()));
         if way == TransportMode::Hangs {
             std::future::pending::<()>().await;
         }

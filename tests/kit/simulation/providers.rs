@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use pd_base::clock::SharedClock;
+use pd_domain::notify::NotificationId;
 use pd_domain::user::Channel;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 use tokio::sync::oneshot;
@@ -16,6 +17,11 @@ use super::responders;
 use super::simulation_run::{SimulationRun, machine_name};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Providers get only messages that were claimed.
+pub(super) fn id_of(message: &Message) -> NotificationId {
+    message.id.expect("a claim names its message")
+}
 
 /// How a provider fails: of 1,000 messages, how many in each way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -115,8 +121,8 @@ async fn deliver(
     let kind = kind.take_while(|bound| drawn >= *bound).count();
     let back = chance.millis(1, mood.longest_ms);
     let say = |what: &str| {
-        town.trace.log(&format!("{channel:?}"), (message.id, kind), || {
-            format!("{what} message {} of {}", message.id, machine_name(machine))
+        town.trace.log(&format!("{channel:?}"), (id_of(&message), kind), || {
+            format!("{what} message {} of {}", id_of(&message), machine_name(machine))
         });
     };
     let outcome = match kind {

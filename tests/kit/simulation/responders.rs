@@ -22,8 +22,8 @@ pub(super) fn on_message(town: &Arc<SimulationRun>, chance: &Rng, channel: Chann
     if !chance.permille(cares) {
         return;
     }
-    let Some(user) = message.recipient.user() else { return };
-    let numbers: Vec<_> = message.about.iter().map(|about| about.incident.number).collect();
+    let Some(user) = message.to.recipient.user() else { return };
+    let numbers: Vec<_> = message.about().iter().map(|about| about.incident.number).collect();
     tokio::spawn(act_on_incidents(Arc::clone(town), chance, user, numbers));
 }
 

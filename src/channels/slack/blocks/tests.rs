@@ -6,9 +6,10 @@ use std::sync::Arc;
 use super::*;
 use pd_domain::incident::StoredEvent;
 use pd_pipeline::notify::fixture;
+use pd_pipeline::notify::transport::MessageKind;
 
 fn with_event(mut message: Message, event: &Value) -> Message {
-    let about = &mut message.about[0];
+    let about = &mut message.about_mut()[0];
     let event = StoredEvent {
         address: about.incident.alerts[0].latest,
         accepted_at: about.incident.created_at,
@@ -67,7 +68,7 @@ fn a_page_has_facts_details_links_and_buttons() {
 fn buttons_fit_the_state_of_the_incident() {
     let labels = |status: Status, has_buttons: bool| {
         let mut page = fixture::message();
-        Arc::make_mut(&mut page.about[0].incident).status = status;
+        Arc::make_mut(&mut page.about_mut()[0].incident).status = status;
         let sent = message(&page, has_buttons);
         let elements = sent["blocks"].as_array().unwrap().last().unwrap()["elements"].clone();
         let label = |it: &Value| it["text"]["text"].as_str().unwrap().to_owned();
@@ -92,7 +93,7 @@ fn a_message_is_never_more_than_slack_accepts() {
     for count in [0, 1, 9, 200] {
         let mut page = fixture::message();
         page.may_repeat = true;
-        page.about = (1..=count).map(|n| fixture::about(n, &long)).collect();
+        page.kind = MessageKind::Incidents((1..=count).map(|n| fixture::about(n, &long)).collect());
         if count > 0 {
             page = with_event(page, &event);
         }

@@ -268,10 +268,13 @@ async fn sends_what_is_claimed_with_all_that_it_needs() {
     bench.drain().await;
     let seen = hook.seen.lock().unwrap();
     let message = &seen[0];
-    assert_eq!((seen.len(), message.id.to_string().as_str()), (1, "0-1-0"));
-    assert_eq!((message.address.as_str(), message.secret.as_deref()), ("http://hook.test/x", Some("s3cret")));
-    assert_eq!((&*message.user_name, message.may_repeat), ("Ann", false));
-    let about = &message.about[0];
+    assert_eq!((seen.len(), message.id_text().as_str()), (1, "0-1-0"));
+    assert_eq!(
+        (message.to.address.as_str(), message.to.secret.as_deref()),
+        ("http://hook.test/x", Some("s3cret"))
+    );
+    assert_eq!((&*message.to.name, message.may_repeat), ("Ann", false));
+    let about = &message.about()[0];
     assert_eq!(about.self_url, format!("https://pd.example.org/incidents/{}", about.id));
     assert!(about.html_url.starts_with("https://pd.example.org/i/1?s="), "{}", about.html_url);
     assert!(matches!(bench.facts.last(), Some(Fact::PageSettled { reached: true, .. })), "{:?}", bench.facts);
@@ -302,7 +305,7 @@ async fn the_last_look_finds_what_is_not_needed() {
     });
     bench.drain().await;
     let told: Vec<Vec<u64>> = (mail.seen.lock().unwrap().iter())
-        .map(|message| message.about.iter().map(|about| about.incident.number.get()).collect())
+        .map(|message| message.about().iter().map(|about| about.incident.number.get()).collect())
         .collect();
     assert_eq!(told, [vec![2, 4, 5]]);
     let cancelled: Vec<_> = (bench.facts.iter())

@@ -16,6 +16,8 @@ use pd_pipeline::notify::transport::{AboutIncident, Message};
 use pd_store::journal::Seq;
 use uuid::Uuid;
 
+use crate::simulation::providers::id_of;
+
 #[derive(Clone, Default)]
 pub(super) struct MessageChecks {
     /// The incident and the time of each page.
@@ -52,8 +54,8 @@ impl MessageChecks {
 
     /// A process hands over a message, whose claim may have been lost.
     pub(super) fn record_handover(&mut self, process: Uuid, message: &Message) {
-        let claim = self.claims.get(&(message.id, process)).map(|claim| claim.ids.clone());
-        for id in claim.unwrap_or_else(|| vec![message.id]) {
+        let claim = self.claims.get(&(id_of(message), process)).map(|claim| claim.ids.clone());
+        for id in claim.unwrap_or_else(|| vec![id_of(message)]) {
             *self.handed.entry(id).or_default() += 1;
         }
     }
@@ -120,14 +122,14 @@ impl MessageChecks {
         now: Timestamp,
         known: Option<&incidents::state::State>,
     ) -> Vec<String> {
-        let Some(claim) = self.claims.get(&(message.id, process)) else {
-            return vec![format!("message {} is sent without a claim", message.id)];
+        let Some(claim) = self.claims.get(&(id_of(message), process)) else {
+            return vec![format!("message {} is sent without a claim", id_of(message))];
         };
         if now > claim.deadline {
             let late = now.since(claim.deadline);
             return vec![format!(
                 "message {} is sent {} ms after the deadline of its claim in notify {}",
-                message.id,
+                id_of(message),
                 late.as_millis(),
                 claim.seq
             )];
@@ -143,10 +145,10 @@ impl MessageChecks {
             let known = known.and_then(|state| state.incidents.get(&about.incident.number));
             known.is_some_and(|incident| incident.status != Status::Triggered)
         };
-        let over = message.about.iter().find(over);
+        let over = message.about().iter().find(over);
         let says = |about: &AboutIncident| {
             let number = about.incident.number;
-            format!("message {} is sent about #{number}, which the process knows to be over", message.id)
+            format!("message {} is sent about #{number}, which the process knows to be over", id_of(message))
         };
         over.map(says).into_iter().collect()
     }
@@ -158,7 +160,7 @@ impl MessageChecks {
         channel: Channel,
         message: &Message,
     ) -> Vec<String> {
-        let Some(claim) = self.claims.get(&(message.id, process)) else { return Vec::new() };
+        let Some(claim) = self.claims.get(&(id_of(message), process)) else { return Vec::new() };
         // What was on its way when the restore lost that period is only counted: its sender could not know.
         let ended = self.ended.contains(&process);
         let ids = if ended { claim.ids.clone() } else { self.contained_notifications(claim, message) };
@@ -177,7 +179,7 @@ impl MessageChecks {
     fn contained_notifications(&self, claim: &Claim, message: &Message) -> Vec<NotificationId> {
         let about = |id: &&NotificationId| {
             let number = self.paged.get(&id.page()).and_then(|(number, _)| number.as_ref());
-            message.about.iter().any(|about| Some(&about.incident.number) == number)
+            message.about().iter().any(|about| Some(&about.incident.number) == number)
         };
         claim.ids.iter().filter(about).copied().collect()
     }

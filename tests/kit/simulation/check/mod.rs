@@ -26,6 +26,7 @@ use pd_store::journal::{JournalName, JournalStore as _, Seq};
 use uuid::Uuid;
 
 use crate::memory::journal::MemoryStore;
+use crate::simulation::providers::id_of;
 
 pub(super) use self::journal_observer::ready_result;
 
@@ -255,10 +256,12 @@ impl Checker {
         now: Timestamp,
         known: Option<&State>,
     ) {
-        trace.log(&short_id(process), message.id, || format!("sends message {} by {channel:?}", message.id));
+        trace.log(&short_id(process), id_of(message), || {
+            format!("sends message {} by {channel:?}", id_of(message))
+        });
         self.messages.record_handover(process, message);
         if self.mode == Mode::Overload {
-            let found = self.controls.check_send(process, channel, message.id, self.now);
+            let found = self.controls.check_send(process, channel, id_of(message), self.now);
             self.fail_all(trace, found.into_iter().collect());
         }
         if self.live_restore.is_none() {
@@ -311,9 +314,9 @@ impl Checker {
         message: &Message,
     ) {
         self.tally.messages += 1;
-        trace.log(&format!("{channel:?}"), message.id, || {
-            let about: Vec<_> = message.about.iter().map(|about| about.incident.number.get()).collect();
-            format!("accepts message {} to {} about {about:?}", message.id, message.user_name)
+        trace.log(&format!("{channel:?}"), id_of(message), || {
+            let about: Vec<_> = message.about().iter().map(|about| about.incident.number.get()).collect();
+            format!("accepts message {} to {} about {about:?}", id_of(message), message.to.name)
         });
         let found = self.messages.check_accepted(process, channel, message);
         if self.live_restore.is_none() {
