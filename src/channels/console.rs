@@ -5,16 +5,20 @@
 
 use std::fmt::Write as _;
 use std::io::{self, IsTerminal as _, Write};
+use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, SyncSender, TrySendError};
 use std::time::Duration;
 
 use anstyle::{AnsiColor, Effects, Style};
 use async_trait::async_trait;
 use pd_base::clock::{SharedClock, within};
-use pd_domain::user::Urgency;
+use pd_domain::channel::Channel;
+use pd_domain::user::{CONSOLE_ADDRESS, Urgency};
 use pd_pipeline::notify::transport::{AboutIncident, Message, Outcome, Transport};
 use tokio::sync::oneshot;
 
+use super::driver::{Addresses, Connection, Driver, Setup};
+use super::preview::Preview;
 use super::summary::{notice_line, suggested_command};
 use super::text::{escape_invisible, lines};
 
@@ -23,9 +27,16 @@ const WAITING_MAX: usize = 64;
 /// How long a page waits to be printed.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-pub struct ConsoleOutput {
-    pub out: Box<dyn Write + Send>,
-    pub colour: bool,
+pub(crate) const DRIVER: Driver = Driver {
+    channel: Channel::Console,
+    addresses: Addresses::Text(|_| Ok(CONSOLE_ADDRESS.to_owned())),
+    preview: |message| Preview::text(page(message, false).replace('\x07', "")),
+    setup: Setup::Shared(|deps| Connection::direct(Console::new(terminal(), Arc::clone(deps.clock)))),
+};
+
+struct ConsoleOutput {
+    out: Box<dyn Write + Send>,
+    colour: bool,
 }
 
 pub(super) fn has_terminal() -> bool {
@@ -33,7 +44,7 @@ pub(super) fn has_terminal() -> bool {
 }
 
 /// This process's terminal, if it has one.
-pub(super) fn terminal() -> Option<ConsoleOutput> {
+fn terminal() -> Option<ConsoleOutput> {
     let colour = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     has_terminal().then(|| ConsoleOutput { out: Box::new(io::stdout()), colour })
 }
@@ -42,7 +53,7 @@ pub(super) fn terminal() -> Option<ConsoleOutput> {
 type Job = (String, oneshot::Sender<io::Result<()>>);
 
 #[derive(Debug)]
-pub struct Console {
+struct Console {
     jobs: Option<SyncSender<Job>>,
     colour: bool,
     clock: SharedClock,
@@ -50,7 +61,7 @@ pub struct Console {
 
 impl Console {
     /// Without a terminal every message fails permanently.
-    pub fn new(sink: Option<ConsoleOutput>, clock: SharedClock) -> io::Result<Self> {
+    fn new(sink: Option<ConsoleOutput>, clock: SharedClock) -> io::Result<Self> {
         let Some(sink) = sink else {
             return Ok(Self { jobs: None, colour: false, clock });
         };
@@ -75,8 +86,8 @@ impl Transport for Console {
         match jobs.try_send((page(message, self.colour), done)) {
             Ok(()) => {}
             Err(TrySendError::Full(_)) => {
-                let reason = format!("{WAITING_MAX} pages are waiting for the terminal already").into();
-                return Outcome::Retry { after: None, reason };
+                let reason = format!("{WAITING_MAX} pages are waiting for the terminal already");
+                return Outcome::Retry { after: None, reason, todo: None };
             }
             Err(TrySendError::Disconnected(_)) => {
                 return Outcome::Permanent { reason: "the terminal was closed".into() };
@@ -85,7 +96,7 @@ impl Transport for Console {
         match within(self.clock.as_ref(), TIMEOUT, printed).await {
             Some(Ok(Ok(()))) => Outcome::Sent { receipt: "printed".into() },
             Some(Ok(Err(error))) => {
-                Outcome::Unknown { reason: format!("the terminal failed while printing: {error}").into() }
+                Outcome::Unknown { reason: format!("the terminal failed while printing: {error}") }
             }
             Some(Err(_)) => Outcome::Unknown { reason: "the terminal was closed while printing".into() },
             None => Outcome::Unknown { reason: "the terminal is paused and did not print in time".into() },
@@ -103,7 +114,7 @@ fn print(mut out: Box<dyn Write + Send>, waiting: &Receiver<Job>) {
 }
 
 /// The page as it is printed: a bell, then a block per incident.
-pub(super) fn page(message: &Message, colour: bool) -> String {
+fn page(message: &Message, colour: bool) -> String {
     let styles = Styles::new(colour);
     let mut page = String::from("\x07\n");
     if message.about().is_empty() {
@@ -179,7 +190,7 @@ impl Styles {
 mod tests {
     #![expect(clippy::unwrap_used, reason = "a test")]
 
-    use std::sync::{Arc, mpsc::Sender};
+    use std::sync::mpsc::Sender;
 
     use super::*;
     use pd_base::clock::SystemClock;

@@ -158,10 +158,10 @@ impl Forwarding {
             Some(Outcome::Sent { .. }) => Ok(Done::Sent),
             Some(Outcome::Permanent { reason }) => {
                 tracing::warn!(forward = %forward.id, dedup_key = ?event.dedup_key, %reason, "an event is not forwarded");
-                Ok(Done::Refused(reason))
+                Ok(Done::Refused(reason.into()))
             }
-            Some(Outcome::Retry { reason, after }) => Err((reason, after.unwrap_or_default())),
-            Some(Outcome::Unknown { reason }) => Err((reason, Duration::ZERO)),
+            Some(Outcome::Retry { reason, after, .. }) => Err((reason.into(), after.unwrap_or_default())),
+            Some(Outcome::Unknown { reason }) => Err((reason.into(), Duration::ZERO)),
         }
     }
 

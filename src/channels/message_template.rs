@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use pd_base::config::{Section, path};
 use pd_base::encoding;
 use pd_domain::channel::Channel;
-use pd_pipeline::notify::transport::{Message, Outcome, SentMessages, Transport, Updated};
+use pd_pipeline::notify::transport::{Message, Outcome, Transport, Updated};
 
 use super::content::Content;
 use super::gateway::fields::{self, Request};
@@ -92,30 +92,27 @@ impl MessageTemplate {
 }
 
 /// A channel whose messages have the text of a template.
-pub(super) struct Templated<T: ?Sized> {
-    pub(super) template: MessageTemplate,
-    pub(super) channel: Arc<T>,
+pub(crate) struct Templated {
+    pub(crate) template: MessageTemplate,
+    pub(crate) transport: Arc<dyn Transport>,
 }
 
 #[async_trait]
-impl Transport for Templated<dyn Transport> {
-    fn timeout(&self) -> Duration {
-        self.channel.timeout()
+impl Transport for Templated {
+    async fn send(&self, message: &Message) -> Outcome {
+        self.transport.send(&self.template.apply(message)).await
     }
 
-    async fn send(&self, message: &Message) -> Outcome {
-        self.channel.send(&self.template.apply(message)).await
+    fn timeout(&self) -> Duration {
+        self.transport.timeout()
     }
 
     fn senders(&self) -> Vec<String> {
-        self.channel.senders()
+        self.transport.senders()
     }
-}
 
-#[async_trait]
-impl SentMessages for Templated<dyn SentMessages> {
     async fn update(&self, receipt: &str, message: &Message) -> Updated {
-        self.channel.update(receipt, &self.template.apply(message)).await
+        self.transport.update(receipt, &self.template.apply(message)).await
     }
 }
 

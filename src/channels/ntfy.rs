@@ -4,6 +4,7 @@
 //! have arrived. It is not sent again: newer apps recognise a repeat by its `sequence_id`, but not all do.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -18,6 +19,8 @@ use url::Url;
 
 use super::buttons::{Button, buttons};
 use super::content::Content;
+use super::driver::{Addresses, Configured, Connection, Driver, Setup};
+use super::preview::Preview;
 use super::receivers::{self, Receivers, permanent};
 use super::summary::suggested_command;
 
@@ -27,6 +30,17 @@ const TEXT_BYTES_MAX: usize = 4_000;
 const BODY_BYTES_MAX: usize = 8_000;
 const ACTIONS_MAX: usize = 3;
 const TOPIC_CHARS_MAX: usize = 64;
+
+pub(crate) const DRIVER: Driver = Driver {
+    channel: Channel::Ntfy,
+    addresses: Addresses::Text(check_address),
+    preview: |message| Preview::titled(message, |_| content(message).plain(TEXT_BYTES_MAX)),
+    setup: Setup::Section(|section, _| {
+        Some(Configured::new(Settings::read(section), |settings, deps| {
+            Connection::direct(Ntfy::new(settings, Arc::clone(deps.clock)))
+        }))
+    }),
+};
 
 /// `[deliver.ntfy]`
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -53,7 +67,7 @@ impl Settings {
 }
 
 /// The name or the URL of a topic.
-pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
+fn check_address(text: &str) -> Result<String, AddressError> {
     if is_topic(text.trim()) {
         return Ok(text.trim().to_owned());
     }
@@ -207,11 +221,6 @@ impl<'a> Publication<'a> {
         }
         publication
     }
-}
-
-/// What a notification says below its title.
-pub(super) fn text(message: &Message) -> String {
-    content(message).plain(TEXT_BYTES_MAX)
 }
 
 /// The buttons have the links, so the text ends with the command for a reader at a terminal.

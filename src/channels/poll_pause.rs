@@ -1,10 +1,10 @@
 //! Pauses after failed attempts to ask a provider for answers. Each reason is logged once.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use pd_base::backoff::Backoff;
 use pd_base::clock::SharedClock;
+use pd_base::mutex::Mutex;
 
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
@@ -24,7 +24,7 @@ impl PollPause {
     /// `todo` says what an administrator has to change, if waiting does not help.
     pub(super) async fn after_failure(&self, reason: &str, todo: Option<&str>) {
         let pause = {
-            let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut latest = self.latest.lock();
             if latest.as_ref().is_none_or(|(_, known)| known != reason) {
                 let todo = todo.unwrap_or("nothing: it is tried again");
                 tracing::warn!(provider = self.provider, reason, todo, "cannot ask for answers");
@@ -39,7 +39,7 @@ impl PollPause {
     }
 
     pub(super) fn succeeded(&self) {
-        if self.latest.lock().unwrap_or_else(PoisonError::into_inner).take().is_some() {
+        if self.latest.lock().take().is_some() {
             tracing::info!(provider = self.provider, "answers arrive again");
         }
     }

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
 use pd_base::encoding;
+use pd_pipeline::notify::transport::Outcome;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, RETRY_AFTER};
 use reqwest::{Client, IntoUrl, RequestBuilder, StatusCode, redirect};
 use serde_json::Value;
 use url::form_urlencoded::Serializer;
 
 use super::http_client::causes;
-use super::providers::Attempt;
 
 /// A longer answer is cut: it is only read for its status and reason.
 const ANSWER_BYTES_MAX: usize = 256 * 1024;
@@ -65,7 +65,7 @@ impl ProviderClient {
         url: impl IntoUrl,
         fields: &[(&str, &str)],
         complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
-    ) -> Result<Answer, Attempt> {
+    ) -> Result<Answer, Outcome> {
         let body = Serializer::new(String::new()).extend_pairs(fields).finish();
         let request = self.client.post(url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         self.ask(complete(request).body(body)).await
@@ -73,7 +73,7 @@ impl ProviderClient {
 
     /// Sends a request once. Without an answer, the error says whether the provider may have accepted it: only if no
     /// connection was made, it certainly has not.
-    pub(super) async fn ask(&self, request: RequestBuilder) -> Result<Answer, Attempt> {
+    pub(super) async fn ask(&self, request: RequestBuilder) -> Result<Answer, Outcome> {
         let asked = async {
             let mut response = request.send().await?;
             let seconds = |value: &reqwest::header::HeaderValue| value.to_str().ok()?.trim().parse().ok();
@@ -93,13 +93,13 @@ impl ProviderClient {
                 let error = error.without_url();
                 let reason = causes(&error);
                 Err(if error.is_connect() || error.is_builder() {
-                    Attempt::Unavailable { reason, after: None, todo: None }
+                    Outcome::Retry { reason, after: None, todo: None }
                 } else {
-                    Attempt::Unknown { reason }
+                    Outcome::Unknown { reason }
                 })
             }
             None => {
-                Err(Attempt::Unknown { reason: format!("no answer within {} s", self.timeout.as_secs()) })
+                Err(Outcome::Unknown { reason: format!("no answer within {} s", self.timeout.as_secs()) })
             }
         }
     }

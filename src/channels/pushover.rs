@@ -5,19 +5,20 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use pd_base::address::AddressError;
 use pd_base::clock::{SharedClock, within};
 use pd_base::config::{Section, non_empty, path, url, within as duration_within};
+use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::answer::Choice;
 use pd_domain::channel::Channel;
 use pd_domain::incident::Status;
 use pd_domain::user::Urgency;
-use pd_pipeline::notify::transport::{AboutIncident, Message, MessageKind};
+use pd_pipeline::notify::transport::{AboutIncident, Message, MessageKind, Outcome, Transport};
 use reqwest::StatusCode;
 use reqwest::header::HeaderMap;
 use serde_json::Value;
@@ -26,14 +27,16 @@ use url::Url;
 
 use super::answers::{Polled, Received, RingingMessage, Rings, Silence};
 use super::content::Content;
+use super::driver::{Addresses, Configured, Connection, Deps, Driver, Setup};
 use super::poll_pause::PollPause;
+use super::preview::Preview;
 use super::provider_client::{Answer, ProviderClient, read_secret};
-use super::providers::{Attempt, Provider};
+use super::providers::Provider;
 
 /// Of keys and receipts.
 const KEY_CHARS: usize = 30;
 /// Pushover accepts 1,024 characters; no text has more of them than bytes.
-pub(super) const TEXT_BYTES_MAX: usize = 1024;
+const TEXT_BYTES_MAX: usize = 1024;
 const URL_CHARS_MAX: usize = 512;
 /// A message about more incidents can be cancelled by the first ones only, or by its receipt.
 const TAGS_MAX: usize = 10;
@@ -50,24 +53,31 @@ const WRONG_TOKEN: &str =
     "write the API token of your application at pushover.net into `token_file` of [deliver.pushover]";
 const QUOTA: &str = "all messages of this month are used up: buy more at pushover.net";
 
+pub(crate) const DRIVER: Driver = Driver {
+    channel: Channel::Pushover,
+    addresses: Addresses::Text(check_address),
+    preview: |message| Preview::titled(message, |content| content.plain(TEXT_BYTES_MAX)),
+    setup: Setup::Section(|section, _| Some(Configured::new(Settings::read(section)?, connect))),
+};
+
 /// `[deliver.pushover]`
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Settings {
+struct Settings {
     /// The file with the API token of an application.
-    pub token_file: PathBuf,
-    pub url: Url,
+    token_file: PathBuf,
+    url: Url,
     /// Of pages of high urgency; `None`: each recipient's own.
-    pub sound: Option<String>,
+    sound: Option<String>,
     /// How often such a page rings until it is confirmed, and for how long.
-    pub retry: Duration,
-    pub expire: Duration,
+    retry: Duration,
+    expire: Duration,
     /// Of one request.
-    pub timeout: Duration,
+    timeout: Duration,
 }
 
 impl Settings {
     /// `None`: there is no token.
-    pub(super) fn read(section: &mut Section<'_, '_>) -> Option<Self> {
+    fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         const URL: &str = "expected the API's address, such as \"https://api.pushover.net\"";
         let limits = |text: &str| {
             duration_within(text, Duration::from_secs(30), Duration::from_secs(10_800), "30s to 3h")
@@ -93,7 +103,7 @@ impl Settings {
 }
 
 /// The key of a user or a group.
-pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
+fn check_address(text: &str) -> Result<String, AddressError> {
     let key = text.trim();
     if is_key(key) {
         return Ok(key.to_owned());
@@ -110,7 +120,7 @@ fn is_key(text: &str) -> bool {
     text.len() == KEY_CHARS && text.chars().all(|c| c.is_ascii_alphanumeric())
 }
 
-pub struct Pushover {
+struct Pushover {
     client: ProviderClient,
     settings: Settings,
     /// Never logged.
@@ -133,9 +143,15 @@ struct Awaited {
     every: Duration,
 }
 
+fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
+    let pushover = Arc::new(Pushover::new(settings, Arc::clone(deps.clock))?);
+    let provider = Provider::new("pushover", Arc::<Pushover>::clone(&pushover));
+    Ok(Connection { polled: vec![pushover], ..Connection::providers(vec![provider]) })
+}
+
 impl Pushover {
     /// Fails if the token cannot be read, or the system's certificates.
-    pub fn new(settings: &Settings, clock: SharedClock) -> Result<Self, String> {
+    fn new(settings: &Settings, clock: SharedClock) -> Result<Self, String> {
         Ok(Self {
             client: ProviderClient::new(settings.timeout, Arc::clone(&clock))?,
             settings: settings.clone(),
@@ -153,7 +169,7 @@ impl Pushover {
         format!("{}/1/{path}.json", self.settings.url.as_str().trim_end_matches('/'))
     }
 
-    async fn post(&self, path: &str, fields: &[(&str, String)]) -> Attempt {
+    async fn post(&self, path: &str, fields: &[(&str, String)]) -> Outcome {
         let fields = fields.iter().map(|(name, value)| (*name, value.as_str()));
         let form: Vec<_> = std::iter::once(("token", self.token.as_str())).chain(fields).collect();
         match self.client.post_form(self.url(path), &form, |request| request).await {
@@ -164,26 +180,26 @@ impl Pushover {
 
     /// The first message whose receipt may be read, and when; with the token for its confirmation.
     fn next_awaited(&self) -> Option<(Arc<str>, String, Duration)> {
-        let ringing = self.ringing.lock().unwrap_or_else(PoisonError::into_inner);
+        let ringing = self.ringing.lock();
         let first = ringing.iter().min_by_key(|(_, awaited)| awaited.read_at);
         first.map(|(receipt, awaited)| (Arc::clone(receipt), awaited.token.clone(), awaited.read_at))
     }
 
     /// Whether somebody has confirmed the message.
-    async fn read_receipt(&self, receipt: &str) -> Result<bool, Attempt> {
+    async fn read_receipt(&self, receipt: &str) -> Result<bool, Outcome> {
         let _one = self.others.lock().await;
         let _turn = self.turns.acquire().await;
         let request = self.client.http().get(self.url(&format!("receipts/{receipt}")));
         let answer = self.client.ask(request.query(&[("token", &self.token)])).await?;
         match outcome(&answer, self.clock.now()) {
-            Attempt::Sent { .. } => Ok(answer.json()["acknowledged"] == 1),
+            Outcome::Sent { .. } => Ok(answer.json()["acknowledged"] == 1),
             failure => Err(failure),
         }
     }
 
     fn postpone(&self, receipt: &str, pause: Option<Duration>) {
         let now = self.clock.monotonic();
-        let mut ringing = self.ringing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ringing = self.ringing.lock();
         if let Some(awaited) = ringing.get_mut(receipt) {
             awaited.read_at = now + pause.unwrap_or(awaited.every);
         }
@@ -191,15 +207,11 @@ impl Pushover {
 }
 
 #[async_trait]
-impl Provider for Pushover {
-    fn name(&self) -> &str {
-        "pushover"
-    }
-
-    async fn send(&self, message: &Message) -> Attempt {
+impl Transport for Pushover {
+    async fn send(&self, message: &Message) -> Outcome {
         let Some(Ok(_turn)) = within(&*self.clock, TURN_TIMEOUT, self.turns.acquire()).await else {
             let reason = "other messages take too long".to_owned();
-            return Attempt::Unavailable { reason, after: Some(REPEAT_AFTER), todo: None };
+            return Outcome::Retry { reason, after: Some(REPEAT_AFTER), todo: None };
         };
         self.post("messages", &fields(message, &self.settings)).await
     }
@@ -244,15 +256,15 @@ fn answer_url(message: &Message) -> Option<String> {
 
 /// What an answer means for the request. Only a user key or a text that is refused is not Pushover's or the
 /// configuration's fault.
-fn outcome(answer: &Answer, now: Timestamp) -> Attempt {
+fn outcome(answer: &Answer, now: Timestamp) -> Outcome {
     let (status, json) = (answer.status, answer.json());
     let errors: Vec<_> = json["errors"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     let reason = if errors.is_empty() { status.to_string() } else { errors.join("; ") };
-    let unavailable = |after, todo| Attempt::Unavailable { reason: reason.clone(), after, todo };
+    let unavailable = |after, todo| Outcome::Retry { reason: reason.clone(), after, todo };
     match status {
         _ if status.is_success() && json["status"] == 1 => {
             let receipt = json["receipt"].as_str().or(json["request"].as_str()).unwrap_or("accepted");
-            Attempt::Sent { receipt: receipt.to_owned() }
+            Outcome::Sent { receipt: receipt.to_owned() }
         }
         StatusCode::TOO_MANY_REQUESTS => match quota_reset(&answer.headers) {
             Some(reset) => unavailable(Some(reset.since(now).max(REPEAT_AFTER)), Some(QUOTA)),
@@ -260,10 +272,10 @@ fn outcome(answer: &Answer, now: Timestamp) -> Attempt {
         },
         StatusCode::SERVICE_UNAVAILABLE => unavailable(Some(REPEAT_AFTER), None),
         _ if status.is_server_error() || (status.is_success() && json.is_null()) => {
-            Attempt::Unknown { reason }
+            Outcome::Unknown { reason }
         }
         _ if json["token"] == "invalid" => unavailable(Some(IDLE_MAX), Some(WRONG_TOKEN)),
-        _ if json["status"].is_number() => Attempt::Refused { reason },
+        _ if json["status"].is_number() => Outcome::Permanent { reason },
         // Not Pushover, but something on the way there.
         _ => unavailable(
             Some(IDLE_MAX),
@@ -297,12 +309,12 @@ impl Polled for Pushover {
                         self.pause.succeeded();
                         self.postpone(&receipt, None);
                     }
-                    Err(Attempt::Refused { .. }) => self.postpone(&receipt, Some(RECEIPT_READ)),
-                    Err(Attempt::Unavailable { reason, todo, .. }) => {
+                    Err(Outcome::Permanent { .. }) => self.postpone(&receipt, Some(RECEIPT_READ)),
+                    Err(Outcome::Retry { reason, todo, .. }) => {
                         self.pause.after_failure(&reason, todo).await;
                     }
-                    Err(Attempt::Unknown { reason }) => self.pause.after_failure(&reason, None).await,
-                    Err(Attempt::Sent { .. }) => {}
+                    Err(Outcome::Unknown { reason }) => self.pause.after_failure(&reason, None).await,
+                    Err(Outcome::Sent { .. }) => {}
                 }
                 return Vec::new();
             }
@@ -333,7 +345,7 @@ impl Rings for Pushover {
 
     fn watch(&self, messages: Vec<RingingMessage>, processes: u32) {
         let (now, every) = (self.clock.monotonic(), RECEIPT_EVERY * processes);
-        let mut ringing = self.ringing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ringing = self.ringing.lock();
         let known = std::mem::take(&mut *ringing);
         let awaited = |RingingMessage { receipt, token }: RingingMessage| {
             let read_at = known.get(&receipt).map_or(now + every, |known| known.read_at);
@@ -355,8 +367,8 @@ impl Rings for Pushover {
         let _turn = self.turns.acquire().await;
         match self.post(&path, &[]).await {
             // A message that is unknown, or does not ring any more, cannot be cancelled later either.
-            Attempt::Sent { .. } | Attempt::Refused { .. } => true,
-            Attempt::Unavailable { reason, .. } | Attempt::Unknown { reason } => {
+            Outcome::Sent { .. } | Outcome::Permanent { .. } => true,
+            Outcome::Retry { reason, .. } | Outcome::Unknown { reason } => {
                 tracing::warn!(reason, "messages by Pushover still ring: cancelling them is tried again");
                 false
             }
@@ -454,14 +466,14 @@ mod tests {
                 body: body.to_string().into_bytes(),
             };
             let got = match outcome(&answer, Timestamp::from_millis(900_000)) {
-                Attempt::Sent { receipt } => receipt,
-                Attempt::Refused { .. } => "refused".to_owned(),
-                Attempt::Unavailable { after, todo, .. } => {
+                Outcome::Sent { receipt } => receipt,
+                Outcome::Permanent { .. } => "refused".to_owned(),
+                Outcome::Retry { after, todo, .. } => {
                     let quota = status == 429 && remaining == "0";
                     assert_eq!(after == Some(Duration::from_secs(100)), quota, "{status} {body}");
                     if todo.is_some() { "to change" } else { "later" }.to_owned()
                 }
-                Attempt::Unknown { .. } => "unknown".to_owned(),
+                Outcome::Unknown { .. } => "unknown".to_owned(),
             };
             assert_eq!(got, expected, "{status} {body}");
         }

@@ -3,11 +3,11 @@
 //! A workflow accepts a card before it posts it, and recognises no repeats. All text is in runs, which have no formatting
 //! signs, so what users and monitoring wrote needs no escaping.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use pd_base::address::{self, AddressError};
-use pd_base::clock::SharedClock;
 use pd_base::details::{Part, parts};
 use pd_domain::channel::Channel;
 use pd_domain::incident::Status;
@@ -18,6 +18,8 @@ use serde_json::{Value, json};
 use url::Url;
 
 use super::content::{Content, IncidentContent, more};
+use super::driver::{Addresses, Configured, Connection, Deps, Driver, Setup};
+use super::preview::Preview;
 use super::receivers::{Receivers, Settings};
 use super::text::cut;
 
@@ -30,8 +32,15 @@ const INCIDENTS_MAX: usize = 6;
 const TITLE_CHARS_MAX: usize = 150;
 const LINE_CHARS_MAX: usize = 1_000;
 
+pub(crate) const DRIVER: Driver = Driver {
+    channel: Channel::Teams,
+    addresses: Addresses::Text(check_address),
+    preview: |message| Preview::structured(&body(message)),
+    setup: Setup::Section(|section, _| Some(Configured::new(Settings::read(section), connect))),
+};
+
 /// The URL that Teams shows when a workflow is created.
-pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
+fn check_address(text: &str) -> Result<String, AddressError> {
     const HINT: &str = "create a workflow in Teams from `Send webhook alerts to a chat`, and copy its URL";
     let refused = |why| Err(AddressError::new(text, "the URL of a Teams workflow", why, HINT));
     let plain = address::url(text)?;
@@ -45,13 +54,10 @@ pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
 }
 
 #[derive(Debug)]
-pub struct Teams(Receivers);
+struct Teams(Receivers);
 
-impl Teams {
-    /// Fails if the system's certificates cannot be read.
-    pub fn new(settings: Settings, clock: SharedClock) -> Result<Self, reqwest::Error> {
-        Receivers::new(Channel::Teams, settings, clock).map(Self)
-    }
+fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
+    Connection::direct(Receivers::new(Channel::Teams, settings.clone(), Arc::clone(deps.clock)).map(Teams))
 }
 
 #[async_trait]
@@ -83,7 +89,7 @@ fn todo(status: StatusCode) -> Option<&'static str> {
 }
 
 /// With as many details as fit.
-pub(super) fn body(message: &Message) -> Value {
+fn body(message: &Message) -> Value {
     let content = Content::of(message);
     let card = |details| {
         json!({"type": "message", "attachments": [{

@@ -4,18 +4,19 @@
 //! Only whoever a private chat belongs to can answer there. In a group, everybody could, so its messages have no buttons.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use pd_base::address::AddressError;
 use pd_base::clock::SharedClock;
 use pd_base::config::{Section, path, url, within};
+use pd_base::mutex::Mutex;
 use pd_domain::answer::Choice;
 use pd_domain::channel::Channel;
 use pd_domain::event::ellipsis;
 use pd_domain::incident::Status;
-use pd_pipeline::notify::transport::{AboutIncident, Message, SentMessages, Updated};
+use pd_pipeline::notify::transport::{AboutIncident, Message, Outcome, Transport, Updated};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 use url::Url;
@@ -23,9 +24,11 @@ use url::Url;
 use super::answers::{Polled, Received};
 use super::buttons::{Button, buttons};
 use super::content::Content;
+use super::driver::{Addresses, Configured, Connection, Deps, Driver, Setup};
 use super::poll_pause::PollPause;
+use super::preview::Preview;
 use super::provider_client::{Answer, ProviderClient, read_secret};
-use super::providers::{Attempt, Provider};
+use super::providers::Provider;
 
 /// Telegram accepts 4,096 characters; no text has more characters than bytes, in whatever way they are counted.
 const TEXT_BYTES_MAX: usize = 4_096;
@@ -43,19 +46,26 @@ const WRONG_TOKEN: &str = "write the token that @BotFather shows into `token_fil
 const OTHER_READER: &str =
     "create a bot for pd alone: another program has set a webhook, which gets all answers";
 
+pub(crate) const DRIVER: Driver = Driver {
+    channel: Channel::Telegram,
+    addresses: Addresses::Text(check_address),
+    preview: |message| Preview::text(text(message)),
+    setup: Setup::Section(|section, _| Some(Configured::new(Settings::read(section)?, connect))),
+};
+
 /// `[deliver.telegram]`
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Settings {
+struct Settings {
     /// The file with the bot's token.
-    pub token_file: PathBuf,
-    pub url: Url,
+    token_file: PathBuf,
+    url: Url,
     /// Of one request.
-    pub timeout: Duration,
+    timeout: Duration,
 }
 
 impl Settings {
     /// `None`: there is no token.
-    pub(super) fn read(section: &mut Section<'_, '_>) -> Option<Self> {
+    fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         const URL: &str = "expected the Bot API's address, such as \"https://api.telegram.org\"";
         let token_file = section.text("token_file", path);
         let api = section.text("url", |text| url(text, URL));
@@ -74,7 +84,7 @@ impl Settings {
 }
 
 /// The id of a chat: that of its user, or a negative one for a group.
-pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
+fn check_address(text: &str) -> Result<String, AddressError> {
     match text.trim().parse::<i64>() {
         Ok(id) if id != 0 => Ok(id.to_string()),
         _ => Err(AddressError::new(
@@ -86,7 +96,7 @@ pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
     }
 }
 
-pub struct Telegram {
+struct Telegram {
     client: ProviderClient,
     poller: ProviderClient,
     /// With the bot's token: never logged.
@@ -96,9 +106,15 @@ pub struct Telegram {
     pause: PollPause,
 }
 
+fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
+    let telegram = Arc::new(Telegram::new(settings, Arc::clone(deps.clock))?);
+    let provider = Provider::new("telegram", Arc::<Telegram>::clone(&telegram));
+    Ok(Connection { polled: vec![telegram], ..Connection::providers(vec![provider]) })
+}
+
 impl Telegram {
     /// Fails if the token cannot be read, or the system's certificates.
-    pub fn new(settings: &Settings, clock: SharedClock) -> Result<Self, String> {
+    fn new(settings: &Settings, clock: SharedClock) -> Result<Self, String> {
         let token = read_secret(&settings.token_file)?;
         Ok(Self {
             client: ProviderClient::new(settings.timeout, Arc::clone(&clock))?,
@@ -109,11 +125,11 @@ impl Telegram {
         })
     }
 
-    async fn ask(&self, client: &ProviderClient, method: &str, body: &Value) -> Result<Answer, Attempt> {
+    async fn ask(&self, client: &ProviderClient, method: &str, body: &Value) -> Result<Answer, Outcome> {
         client.ask(client.http().post(format!("{}/{method}", self.base)).json(body)).await
     }
 
-    async fn asked(&self, method: &str, body: &Value) -> Attempt {
+    async fn asked(&self, method: &str, body: &Value) -> Outcome {
         match self.ask(&self.client, method, body).await {
             Ok(answer) => outcome(&answer),
             Err(failure) => failure,
@@ -129,7 +145,7 @@ impl Telegram {
     /// Waits for what people did since the last updates. Asking for it confirms those: they are handled by now. After a crash
     /// before that, they come again, and the ids of the answers show it. An error comes with what to change.
     async fn updates(&self) -> Result<Vec<Value>, (String, Option<&'static str>)> {
-        let offset = *self.offset.lock().unwrap_or_else(PoisonError::into_inner);
+        let offset = *self.offset.lock();
         let body = json!({
             "offset": offset,
             "timeout": POLL_TIME.as_secs(),
@@ -137,12 +153,12 @@ impl Telegram {
         });
         let answer = self.ask(&self.poller, "getUpdates", &body).await;
         match answer.as_ref().map_or_else(Clone::clone, outcome) {
-            Attempt::Sent { .. } => {
+            Outcome::Sent { .. } => {
                 let updates = answer.ok().and_then(|answer| answer.json()["result"].as_array().cloned());
                 Ok(updates.unwrap_or_default())
             }
-            Attempt::Unavailable { reason, todo, .. } => Err((reason, todo)),
-            Attempt::Refused { reason } | Attempt::Unknown { reason } => Err((reason, None)),
+            Outcome::Retry { reason, todo, .. } => Err((reason, todo)),
+            Outcome::Permanent { reason } | Outcome::Unknown { reason } => Err((reason, None)),
         }
     }
 
@@ -153,12 +169,8 @@ impl Telegram {
 }
 
 #[async_trait]
-impl Provider for Telegram {
-    fn name(&self) -> &str {
-        "telegram"
-    }
-
-    async fn send(&self, message: &Message) -> Attempt {
+impl Transport for Telegram {
+    async fn send(&self, message: &Message) -> Outcome {
         let mut chat: i64 = message.to.address.parse().unwrap_or_default();
         // Once: a group moves when it grows, and its old chat names the new one.
         for _ in 0..2 {
@@ -171,30 +183,27 @@ impl Provider for Telegram {
                 _ => {
                     return match outcome(&answer) {
                         // Each chat numbers its messages. The rest tells chats apart without naming them.
-                        Attempt::Sent { receipt } => {
-                            Attempt::Sent { receipt: format!("{receipt}/{}", chat.rem_euclid(CHATS)) }
+                        Outcome::Sent { receipt } => {
+                            Outcome::Sent { receipt: format!("{receipt}/{}", chat.rem_euclid(CHATS)) }
                         }
                         failure => failure,
                     };
                 }
             }
         }
-        Attempt::Refused { reason: "the group has moved twice".to_owned() }
+        Outcome::Permanent { reason: "the group has moved twice".to_owned() }
     }
-}
 
-#[async_trait]
-impl SentMessages for Telegram {
     async fn update(&self, receipt: &str, message: &Message) -> Updated {
         let id = receipt.split('/').next().unwrap_or_default().parse::<i64>();
         let (Ok(chat), Ok(id)) = (message.to.address.parse(), id) else { return Updated::Finally };
         let mut body = post(message, chat);
         body["message_id"] = json!(id);
         match self.asked("editMessageText", &body).await {
-            Attempt::Unavailable { after, todo: None, .. } => Updated::Later { after },
-            Attempt::Unknown { .. } => Updated::Later { after: None },
+            Outcome::Retry { after, todo: None, .. } => Updated::Later { after },
+            Outcome::Unknown { .. } => Updated::Later { after: None },
             // Refused: it shows this already, or its user has deleted it.
-            Attempt::Sent { .. } | Attempt::Refused { .. } | Attempt::Unavailable { .. } => Updated::Finally,
+            Outcome::Sent { .. } | Outcome::Permanent { .. } | Outcome::Retry { .. } => Updated::Finally,
         }
     }
 }
@@ -217,7 +226,7 @@ fn post(message: &Message, chat: i64) -> Value {
 }
 
 /// Plain text: without a parse mode, nothing in it is markup.
-pub(super) fn text(message: &Message) -> String {
+fn text(message: &Message) -> String {
     let content = Content::of(message);
     let plain = content.plain(TEXT_BYTES_MAX - content.headline.len() - 2);
     format!("{}\n\n{plain}", content.headline)
@@ -253,26 +262,26 @@ fn choices(message: &Message) -> Vec<Button> {
 }
 
 /// What an answer means for the request.
-fn outcome(answer: &Answer) -> Attempt {
+fn outcome(answer: &Answer) -> Outcome {
     let (status, json) = (answer.status, answer.json());
     let reason = json["description"].as_str().map_or_else(|| status.to_string(), str::to_owned);
     let after = json["parameters"]["retry_after"].as_u64().map(Duration::from_secs).or(answer.retry_after);
-    let unavailable = |todo| Attempt::Unavailable { reason: reason.clone(), after, todo };
+    let unavailable = |todo| Outcome::Retry { reason: reason.clone(), after, todo };
     match status {
         _ if status.is_success() && json["ok"] == true => {
             let id = &json["result"]["message_id"];
-            Attempt::Sent { receipt: id.as_i64().map_or_else(|| "accepted".to_owned(), |id| id.to_string()) }
+            Outcome::Sent { receipt: id.as_i64().map_or_else(|| "accepted".to_owned(), |id| id.to_string()) }
         }
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => unavailable(None),
         StatusCode::UNAUTHORIZED | StatusCode::NOT_FOUND => unavailable(Some(WRONG_TOKEN)),
         // Processes of one installation take turns; a webhook takes all.
         StatusCode::CONFLICT => unavailable(reason.contains("webhook").then_some(OTHER_READER)),
         // The chat does not exist, its user has blocked the bot, or the text is refused.
-        _ if status.is_client_error() && json["ok"] == false => Attempt::Refused { reason },
+        _ if status.is_client_error() && json["ok"] == false => Outcome::Permanent { reason },
         _ if status.is_client_error() || status.is_redirection() => {
             unavailable(Some("let this server reach the address in `url` of [deliver.telegram]"))
         }
-        _ => Attempt::Unknown { reason },
+        _ => Outcome::Unknown { reason },
     }
 }
 
@@ -353,7 +362,7 @@ impl Polled for Telegram {
         }
         let latest = updates.iter().filter_map(|update| update["update_id"].as_i64()).max();
         if let Some(latest) = latest {
-            *self.offset.lock().unwrap_or_else(PoisonError::into_inner) = Some(latest + 1);
+            *self.offset.lock() = Some(latest + 1);
         }
         received
     }
@@ -455,16 +464,16 @@ mod tests {
                 body: body.to_string().into_bytes(),
             };
             let got = match outcome(&answer) {
-                Attempt::Sent { receipt } => {
+                Outcome::Sent { receipt } => {
                     assert_eq!(receipt, "5");
                     "sent".to_owned()
                 }
-                Attempt::Refused { .. } => "refused".to_owned(),
-                Attempt::Unavailable { todo: Some(_), .. } => "to change".to_owned(),
-                Attempt::Unavailable { after, .. } => {
+                Outcome::Permanent { .. } => "refused".to_owned(),
+                Outcome::Retry { todo: Some(_), .. } => "to change".to_owned(),
+                Outcome::Retry { after, .. } => {
                     format!("after {}", after.unwrap_or_default().as_secs())
                 }
-                Attempt::Unknown { .. } => "unknown".to_owned(),
+                Outcome::Unknown { .. } => "unknown".to_owned(),
             };
             assert_eq!(got, expected, "{status} {body}");
         }

@@ -15,7 +15,7 @@ const DEFAULT_PORT: u16 = 7433;
 pub const DEFAULT_CONNECTIONS: u64 = 20_000;
 
 /// [`Config::default`] is that of an empty file.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, Debug)]
 pub struct Config {
     /// 127.0.0.1:7433 by default.
     pub listen: SocketAddr,

@@ -3,15 +3,11 @@
 mod endpoints;
 mod forwarding;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::clock::{Offset, SharedClock, SystemClock, within};
 use pd_base::ids::{SharedIds, SystemIds};
-use pd_channels::answers::{Callbacks, Polled};
-use pd_channels::email::Email;
-use pd_domain::channel::Channel;
 use pd_pipeline::drill::records::Records;
 use pd_pipeline::drill::run::Drills;
 use pd_pipeline::incidents::Incidents;
@@ -164,11 +160,6 @@ struct Server {
     /// Nothing is sent until this is set.
     epoch: watch::Sender<Option<u32>>,
     store_health: watch::Receiver<StoreHealth>,
-    /// By which messages can be sent.
-    channels: BTreeSet<Channel>,
-    email: Option<Arc<Email>>,
-    callbacks: Vec<Arc<dyn Callbacks>>,
-    polled: Vec<Arc<dyn Polled>>,
     /// Why this process cannot do all its work, if it needs an operator.
     problem: watch::Sender<Option<String>>,
     peers: watch::Sender<Arc<Vec<ProcessReport>>>,
@@ -198,21 +189,8 @@ impl Server {
             threads: stage_threads,
             faults: &faults,
         };
-        let Stages {
-            incidents,
-            notify,
-            notify_loop,
-            wakeup,
-            sender,
-            sends,
-            epoch,
-            store_health,
-            channels,
-            email,
-            providers,
-            callbacks,
-            polled,
-        } = stages::build(&deps, &mut running).await?;
+        let Stages { incidents, notify, notify_loop, wakeup, sender, sends, epoch, store_health, transports } =
+            stages::build(&deps, &mut running).await?;
 
         let (publish_closed, closed) = watch::channel(None);
         let deps = Deps {
@@ -270,7 +248,7 @@ impl Server {
             intake_problem: closed,
             scheduled: job_statuses,
             load,
-            providers,
+            transports,
             clock: Arc::clone(&world.clock),
             node: data_dir.node.clone(),
             process: world.process.to_string(),
@@ -300,10 +278,7 @@ impl Server {
             stages: running,
             epoch,
             store_health,
-            channels,
-            email,
-            callbacks,
-            polled,
+
             problem,
             peers: watch::Sender::new(Arc::default()),
             faults,
@@ -375,7 +350,7 @@ impl Server {
     fn start_self_monitor(&self, config: &Config) -> Result<(), Error> {
         let host = LocalMonitorHost::new(
             config.watch.clone(),
-            self.email.clone(),
+            self.sources.transports.email.clone(),
             Arc::clone(&self.sources),
             Arc::clone(self.sender.metrics()),
             self.events.clone(),
@@ -402,7 +377,7 @@ impl Server {
             commands: self.commands.clone(),
             keyring: Arc::clone(&self.data_dir.keyring),
             ids: Arc::clone(&self.world.ids),
-            channels: self.channels.clone(),
+            channels: self.sources.transports.usable(),
             peers: self.peers.subscribe(),
         };
         let (drills, task) = drill::run::drills(drill::run::Deps {

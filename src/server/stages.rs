@@ -1,13 +1,9 @@
 //! Builds the two stages: for exclusive use of files, or sharing a cluster with other processes.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_channels::Transports;
-use pd_channels::answers::{Callbacks, Polled};
-use pd_channels::email::Email;
-use pd_domain::channel::Channel;
 use pd_pipeline::door::RawEvents;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::compose::Links;
@@ -26,7 +22,6 @@ use url::Url;
 use super::config::Config;
 use super::stores::{StoreKind, Stores};
 use super::{Error, background};
-use crate::adapters::channel_providers::ChannelProviders;
 use crate::drills::drill_transport;
 use crate::drills::fault_injection::FaultInjector;
 use crate::startup::data_dir::DataDir;
@@ -45,12 +40,7 @@ pub(super) struct Stages {
     /// Nothing is sent until this is set. On files it is set already.
     pub(super) epoch: watch::Sender<Option<u32>>,
     pub(super) store_health: watch::Receiver<StoreHealth>,
-    /// By which messages can be sent.
-    pub(super) channels: BTreeSet<Channel>,
-    pub(super) email: Option<Arc<Email>>,
-    pub(super) providers: ChannelProviders,
-    pub(super) callbacks: Vec<Arc<dyn Callbacks>>,
-    pub(super) polled: Vec<Arc<dyn Polled>>,
+    pub(crate) transports: Arc<Transports>,
 }
 
 pub(super) struct StageDeps<'a> {
@@ -112,10 +102,7 @@ pub(super) async fn build(
         // Before anything can be sent: the messages of a restored backup may have been sent already.
         epoch.send_replace(Some(epoch::epoch(data_dir, world, &incidents).await?));
     }
-    let transports = Transports::new(&config.deliver, &world.clock)?;
-    let channels = transports.usable();
-    let providers = ChannelProviders::new(&transports);
-    let Transports { by_channel, email, callbacks, polled, sent, .. } = transports;
+    let transports = Arc::new(Transports::new(&config.deliver, &world.clock)?);
     let state = incidents.state.clone();
     let (sender, sends) = sender::sender(sender::Deps {
         process: world.process,
@@ -124,7 +111,7 @@ pub(super) async fn build(
         keyring: Arc::clone(&data_dir.keyring),
         links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
         incidents: Arc::new(move || Arc::clone(&state.borrow())),
-        transports: drill_transport::wrap(by_channel, &faults.failed_provider),
+        transports: drill_transport::wrap(transports.by_channel.clone(), &faults.failed_provider),
     });
     let events = Arc::new(RawEvents::new(Arc::clone(&stores.doors), Arc::clone(&stores.archive)));
     let sends = sends.with_events(EventLoader::of(Arc::clone(&events) as Arc<dyn EventSource>));
@@ -134,7 +121,7 @@ pub(super) async fn build(
         links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
         clock: Arc::clone(&world.clock),
         events: EventLoader::of(events),
-        channels: sent,
+        channels: transports.with_updates(),
     });
     tokio::spawn(world.shutdown.clone().run_until_cancelled_owned(updates));
     let stage = Notify::new(sender.clone(), incidents_wakeup.clone(), 0).with_pending_epoch(epoch_known);
@@ -155,11 +142,7 @@ pub(super) async fn build(
         sends,
         epoch,
         store_health,
-        channels,
-        email,
-        providers,
-        callbacks,
-        polled,
+        transports,
     })
 }
 

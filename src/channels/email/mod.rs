@@ -19,6 +19,8 @@ use std::time::Duration;
 use askama::Template as _;
 use async_trait::async_trait;
 use lettre::message::Mailbox;
+use pd_base::address;
+use pd_domain::channel::Channel;
 
 use self::ehlo_name::EhloName;
 pub use self::mail::PlainMail;
@@ -30,15 +32,31 @@ use self::relay_problems::RelayProblems;
 pub use self::reply_address::ReplyAddress;
 use self::session::{EncodedMail, Limits, QUIT_MAX, RelayRefusal, RelayResult, Session};
 pub use self::settings::Settings;
+use super::content::Content;
+use super::driver::{Addresses, Connection, Driver, Route, Setup};
+use super::preview::Preview;
 use pd_base::clock::SharedClock;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
 use super::text;
 
-/// The two parts of a mail: its text, and its HTML.
-pub(super) fn texts(message: &Message) -> (String, String) {
-    let content = MailContent::of(message);
-    (content.text(), content.render().unwrap_or_default())
+pub(crate) const DRIVER: Driver = Driver {
+    channel: Channel::Email,
+    addresses: Addresses::Text(address::email),
+    preview,
+    setup: Setup::Shared(|deps| {
+        // It tries its relays in order by itself.
+        let route = deps.email.map(|email| Route::Direct(Arc::<Email>::clone(email)));
+        Ok(Connection::by(route.unwrap_or(Route::Providers(Vec::new()))))
+    }),
+};
+
+fn preview(message: &Message) -> Preview {
+    if message.to.wants_short {
+        return Preview::titled(message, Content::short_mail);
+    }
+    let mail = MailContent::of(message);
+    Preview { body: Some(mail.render().unwrap_or_default()), ..Preview::titled(message, |_| mail.text()) }
 }
 
 #[derive(Clone, Debug)]
@@ -122,7 +140,9 @@ impl Email {
     pub async fn send_plain(&self, plain: &PlainMail<'_>) -> Outcome {
         match mail::encode_plain(plain, &self.from, None) {
             Ok(letter) => self.submit(&letter).await,
-            Err(error) => Outcome::Permanent { reason: text::reason(&error.to_string(), plain.to) },
+            Err(error) => {
+                Outcome::Permanent { reason: text::reason(&error.to_string(), plain.to).to_string() }
+            }
         }
     }
 
@@ -172,13 +192,13 @@ impl Email {
             match session.send(letter, limits, self.clock.as_ref()).await {
                 RelayResult::Accepted(receipt) => {
                     self.relay_problems.mail_accepted(n);
-                    return Outcome::Sent { receipt };
+                    return Outcome::Sent { receipt: receipt.to_string() };
                 }
-                RelayResult::Unknown(reason) => return Outcome::Unknown { reason },
+                RelayResult::Unknown(reason) => return Outcome::Unknown { reason: reason.to_string() },
                 RelayResult::Refused(refused) => {
                     self.relay_problems.mail_refused(n, &refused, self.clock.monotonic());
                     if refused.cause == RefusalCause::Mail {
-                        return Outcome::Permanent { reason: refused.reason };
+                        return Outcome::Permanent { reason: refused.reason.to_string() };
                     }
                     refusals.push(refused);
                 }
@@ -191,14 +211,14 @@ impl Email {
 /// The outcome if no relay accepted the mail, and none refused it permanently.
 fn deferred_outcome(refusals: &[RelayRefusal]) -> Outcome {
     let reasons: Vec<_> = refusals.iter().map(|refused| refused.reason.as_ref()).collect();
-    let reason = text::reason(&reasons.join("; "), "");
+    let reason = text::reason(&reasons.join("; "), "").to_string();
     let all = |cause| refusals.iter().all(|refused| refused.cause == cause);
     if all(RefusalCause::Limits) {
         return Outcome::Permanent { reason };
     }
     // A relay that is restarting is back in a moment.
     let after = (!all(RefusalCause::Unreachable)).then_some(DEFER_TIME);
-    Outcome::Retry { after, reason }
+    Outcome::Retry { after, reason, todo: None }
 }
 
 #[async_trait]
@@ -214,9 +234,9 @@ impl Transport for Email {
     async fn send(&self, message: &Message) -> Outcome {
         match mail::encode_message(message, &self.from, self.reply_to.as_ref()) {
             Ok(letter) => self.submit(&letter).await,
-            Err(error) => {
-                Outcome::Permanent { reason: text::reason(&error.to_string(), &message.to.address) }
-            }
+            Err(error) => Outcome::Permanent {
+                reason: text::reason(&error.to_string(), &message.to.address).to_string(),
+            },
         }
     }
 }

@@ -1,8 +1,10 @@
 //! Known problems of mail relays, kept until a relay accepts a mail, so that an administrator learns what to change.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
+
+use pd_base::mutex::Mutex;
 
 use super::refusal::RefusalCause;
 use super::session::RelayRefusal;
@@ -67,7 +69,7 @@ impl RelayProblems {
 
     /// The relay accepted the connection and the login. A problem with mails remains until it accepts one.
     pub(super) fn login_accepted(&self, relay: usize) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         if let Some(one) = all.get_mut(relay) {
             one.take_if(|(_, problem)| problem.before_mail);
         }
@@ -75,13 +77,13 @@ impl RelayProblems {
 
     /// The current problem of each relay.
     pub(super) fn current(&self, now: Duration) -> Vec<Option<RelayProblem>> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         let lately = |(heard, _): &&(Duration, RelayProblem)| now.saturating_sub(*heard) < KEPT;
         all.iter().map(|one| one.as_ref().filter(lately).map(|(_, problem)| problem.clone())).collect()
     }
 
     fn set(&self, relay: usize, problem: Option<(Duration, RelayProblem)>) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         if let Some(one) = all.get_mut(relay) {
             *one = problem;
         }

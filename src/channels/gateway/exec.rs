@@ -8,13 +8,13 @@ use std::time::Duration;
 use minijinja::value::Value;
 use pd_base::clock::{SharedClock, within};
 use pd_domain::event::ellipsis;
+use pd_pipeline::notify::transport::Outcome;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, Command};
 use tokio::sync::Semaphore;
 
 use super::template::Template;
-use crate::providers::Attempt;
 
 /// How long a message waits until fewer programs run.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -47,7 +47,7 @@ impl Program {
     }
 
     /// `document` is the message as JSON.
-    pub(super) async fn send(&self, fields: &Value, document: &serde_json::Value) -> Attempt {
+    pub(super) async fn send(&self, fields: &Value, document: &serde_json::Value) -> Outcome {
         let Some(Ok(_place)) = within(&*self.clock, WAIT_MAX, self.places.acquire()).await else {
             return unavailable("too many of this gateway's programs are running", None);
         };
@@ -73,7 +73,7 @@ impl Program {
         };
         match within(&*self.clock, self.timeout, self.finish(child, stdin.as_bytes())).await {
             Some(attempt) => attempt,
-            None => Attempt::Unknown {
+            None => Outcome::Unknown {
                 reason: format!("the program was ended after {} s without a result", self.timeout.as_secs()),
             },
         }
@@ -97,7 +97,7 @@ impl Program {
         Ok(command)
     }
 
-    async fn finish(&self, mut child: Running, input: &[u8]) -> Attempt {
+    async fn finish(&self, mut child: Running, input: &[u8]) -> Outcome {
         let Running(process) = &mut child;
         let (stdin, stdout, stderr) = (process.stdin.take(), process.stdout.take(), process.stderr.take());
         let (mut said, mut complained) = (Vec::new(), Vec::new());
@@ -126,7 +126,7 @@ impl Program {
         };
         match status {
             Ok(status) => meaning(status.code(), &said, &complained),
-            Err(error) => Attempt::Unknown { reason: format!("the program's result is unknown: {error}") },
+            Err(error) => Outcome::Unknown { reason: format!("the program's result is unknown: {error}") },
         }
     }
 }
@@ -144,8 +144,8 @@ impl Drop for Running {
     }
 }
 
-fn unavailable(reason: &str, todo: Option<&'static str>) -> Attempt {
-    Attempt::Unavailable { reason: reason.to_owned(), after: None, todo }
+fn unavailable(reason: &str, todo: Option<&'static str>) -> Outcome {
+    Outcome::Retry { reason: reason.to_owned(), after: None, todo }
 }
 
 /// Reads to the end, and keeps the beginning.
@@ -159,7 +159,7 @@ async fn read(stream: Option<impl AsyncRead + Unpin>, kept: &mut Vec<u8>) {
 }
 
 /// `code` is missing if a signal ended the program.
-fn meaning(code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Attempt {
+fn meaning(code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Outcome {
     let first_line = |output: &[u8]| {
         let text = String::from_utf8_lossy(output);
         let line = text.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
@@ -168,13 +168,13 @@ fn meaning(code: Option<i32>, stdout: &[u8], stderr: &[u8]) -> Attempt {
     let said = first_line(stdout);
     let complaint = Some(first_line(stderr)).filter(|line| !line.is_empty()).unwrap_or_else(|| said.clone());
     let Some(code) = code else {
-        return Attempt::Unknown { reason: format!("a signal ended the program: {complaint}") };
+        return Outcome::Unknown { reason: format!("a signal ended the program: {complaint}") };
     };
     let reason = format!("exit code {code}: {complaint}");
     match code {
-        0 => Attempt::Sent { receipt: if said.is_empty() { "exit code 0".to_owned() } else { said } },
+        0 => Outcome::Sent { receipt: if said.is_empty() { "exit code 0".to_owned() } else { said } },
         // EX_DATAERR, EX_NOUSER, EX_NOHOST
-        65 | 67 | 68 => Attempt::Refused { reason },
+        65 | 67 | 68 => Outcome::Permanent { reason },
         // EX_TEMPFAIL
         75 => unavailable(&reason, None),
         _ => unavailable(&reason, Some("run the program of this gateway by hand to see why it fails")),
@@ -189,20 +189,17 @@ mod tests {
     fn the_exit_code_says_what_became_of_the_message() {
         let reason = |code: i32| format!("exit code {code}: bad");
         for (code, expected) in [
-            (Some(0), Attempt::Sent { receipt: "id 7".to_owned() }),
-            (Some(65), Attempt::Refused { reason: reason(65) }),
-            (Some(67), Attempt::Refused { reason: reason(67) }),
-            (Some(68), Attempt::Refused { reason: reason(68) }),
-            (Some(75), Attempt::Unavailable { reason: reason(75), after: None, todo: None }),
-            (None, Attempt::Unknown { reason: "a signal ended the program: bad".to_owned() }),
+            (Some(0), Outcome::Sent { receipt: "id 7".to_owned() }),
+            (Some(65), Outcome::Permanent { reason: reason(65) }),
+            (Some(67), Outcome::Permanent { reason: reason(67) }),
+            (Some(68), Outcome::Permanent { reason: reason(68) }),
+            (Some(75), Outcome::Retry { reason: reason(75), after: None, todo: None }),
+            (None, Outcome::Unknown { reason: "a signal ended the program: bad".to_owned() }),
         ] {
             assert_eq!(meaning(code, b"\n id 7 \nmore", b"bad\nworse"), expected, "{code:?}");
         }
         for code in [1, 64, 78, 127] {
-            assert!(
-                matches!(meaning(Some(code), b"", b""), Attempt::Unavailable { todo: Some(_), .. }),
-                "{code}"
-            );
+            assert!(matches!(meaning(Some(code), b"", b""), Outcome::Retry { todo: Some(_), .. }), "{code}");
         }
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use minijinja::value::{Serde, Value};
 use pd_base::clock::SharedClock;
 use pd_domain::event::ellipsis;
+use pd_pipeline::notify::transport::Outcome;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Method, RequestBuilder, StatusCode};
 use serde_json::json;
@@ -15,7 +16,6 @@ use url::{Origin, Url};
 use super::fields;
 use super::template::{Condition, Place, Template};
 use crate::provider_client::{Answer, ProviderClient, read_secret};
-use crate::providers::Attempt;
 
 /// What conditions and receipts can use of an answer.
 pub(super) const ANSWER_NAMES: [&str; 3] = ["status", "json", "text"];
@@ -111,16 +111,16 @@ pub(super) struct Reply {
 }
 
 impl Reply {
-    fn meaning(&self, answer: &Answer) -> Attempt {
+    fn meaning(&self, answer: &Answer) -> Outcome {
         let (status, json) = (answer.status, answer.json());
         let is_json = !json.is_null();
         let fields = json!({"status": status.as_u16(), "json": json, "text": answer.text()});
         let fields = Value::from(Serde(&fields));
         let holds = |condition: &Option<Condition>| condition.as_ref().is_some_and(|it| it.holds(&fields));
         let reason = format!("{status} {}", answer.text());
-        let unavailable = |reason, todo| Attempt::Unavailable { reason, after: answer.retry_after, todo };
+        let unavailable = |reason, todo| Outcome::Retry { reason, after: answer.retry_after, todo };
         if holds(&self.refused) {
-            return Attempt::Refused { reason };
+            return Outcome::Permanent { reason };
         }
         if holds(&self.later) {
             return unavailable(reason, None);
@@ -130,7 +130,7 @@ impl Reply {
             let receipt = self.receipt.as_ref().and_then(|receipt| receipt.render(&fields).ok());
             let receipt = receipt.map(|receipt| ellipsis(receipt.trim(), RECEIPT_CHARS_MAX).to_string());
             let receipt = receipt.filter(|receipt| !receipt.is_empty()).unwrap_or_else(|| status.to_string());
-            return Attempt::Sent { receipt };
+            return Outcome::Sent { receipt };
         }
         match status {
             StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE | StatusCode::REQUEST_TIMEOUT => {
@@ -144,7 +144,7 @@ impl Reply {
             status if status.is_client_error() => unavailable(reason, Some(CHECK_SETTINGS)),
             status if status.is_success() && is_json => unavailable(reason, Some(CHECK_SETTINGS)),
             // It may have failed only after it had sent the message, or the answer is that of a proxy.
-            _ => Attempt::Unknown { reason },
+            _ => Outcome::Unknown { reason },
         }
     }
 }
@@ -185,7 +185,7 @@ impl Http {
         self.basic_auth.as_ref().map(|(_, password)| password.as_str())
     }
 
-    pub(super) async fn send(&self, fields: &Value) -> Attempt {
+    pub(super) async fn send(&self, fields: &Value) -> Outcome {
         let mut unknown = None;
         for _ in 0..if self.settings.repeatable { TRIES } else { 1 } {
             if unknown.is_some() {
@@ -195,18 +195,18 @@ impl Http {
                 Ok(request) => request,
                 Err(reason) => {
                     let reason = format!("the request cannot be composed: {reason}");
-                    return Attempt::Unavailable { reason, after: None, todo: Some(CHECK_SETTINGS) };
+                    return Outcome::Retry { reason, after: None, todo: Some(CHECK_SETTINGS) };
                 }
             };
             let attempt = self.client.ask(request).await.map(|answer| self.settings.reply.meaning(&answer));
             match attempt.unwrap_or_else(|failed| failed) {
-                sent @ Attempt::Sent { .. } => return sent,
-                failed if unknown.is_none() && !matches!(failed, Attempt::Unknown { .. }) => return failed,
+                sent @ Outcome::Sent { .. } => return sent,
+                failed if unknown.is_none() && !matches!(failed, Outcome::Unknown { .. }) => return failed,
                 // A later refusal does not show that the first request was refused.
                 failed => unknown = unknown.or(Some(failed)),
             }
         }
-        unknown.unwrap_or_else(|| Attempt::Unknown { reason: "no answer".to_owned() })
+        unknown.unwrap_or_else(|| Outcome::Unknown { reason: "no answer".to_owned() })
     }
 
     fn request(&self, fields: &Value) -> Result<RequestBuilder, String> {
@@ -245,10 +245,10 @@ mod tests {
     fn meaning(reply: &Reply, status: u16, body: &str) -> (&'static str, bool) {
         let status = StatusCode::from_u16(status).unwrap();
         match reply.meaning(&Answer { status, body: body.as_bytes().to_vec(), ..Answer::default() }) {
-            Attempt::Sent { .. } => ("sent", false),
-            Attempt::Refused { .. } => ("refused", false),
-            Attempt::Unavailable { todo, .. } => ("unavailable", todo.is_some()),
-            Attempt::Unknown { .. } => ("unknown", false),
+            Outcome::Sent { .. } => ("sent", false),
+            Outcome::Permanent { .. } => ("refused", false),
+            Outcome::Retry { todo, .. } => ("unavailable", todo.is_some()),
+            Outcome::Unknown { .. } => ("unknown", false),
         }
     }
 
@@ -297,7 +297,7 @@ mod tests {
                 ..Answer::default()
             })
         };
-        assert_eq!(receipt(r#"{"ok": 1, "id": "a1"}"#), Attempt::Sent { receipt: "a1".to_owned() });
-        assert_eq!(receipt(r#"{"ok": 1}"#), Attempt::Sent { receipt: "200 OK".to_owned() });
+        assert_eq!(receipt(r#"{"ok": 1, "id": "a1"}"#), Outcome::Sent { receipt: "a1".to_owned() });
+        assert_eq!(receipt(r#"{"ok": 1}"#), Outcome::Sent { receipt: "200 OK".to_owned() });
     }
 }

@@ -15,7 +15,7 @@ mod http;
 mod settings;
 pub(super) mod template;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -23,23 +23,40 @@ use async_trait::async_trait;
 use self::exec::Program;
 use self::fields::Request;
 use self::http::Http;
-pub use self::settings::Settings;
+pub(crate) use self::settings::Settings;
 use self::settings::Target;
 pub(super) use self::settings::read_all;
+use super::driver::{Addresses, Connection, Driver, Setup};
+use super::preview::Preview;
 use pd_base::address::AddressError;
 use pd_base::clock::SharedClock;
 use pd_domain::channel::Channel;
-use pd_pipeline::notify::transport::Message;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
 use super::answers::Callbacks;
 use super::content::Content;
 use super::provider_client::read_secret;
-use super::providers::{Attempt, Provider};
+use super::providers::{Provider, Serves};
 
 const NAME_CHARS_MAX: usize = 32;
 const ADDRESS_CHARS_MAX: usize = 500;
 /// A shorter secret would be found in words that have nothing to do with it.
 const SECRET_CHARS_MIN: usize = 4;
+
+pub(crate) const DRIVER: Driver = Driver {
+    channel: Channel::Gateway,
+    addresses: Addresses::Text(check_address),
+    // Gateways have templates of their own, which can use all of this.
+    preview: |message| Preview::titled(message, |content| content.plain(4096)),
+    setup: Setup::Shared(|deps| {
+        let mut providers = deps.providers_of(Channel::Gateway);
+        if !providers.is_empty() {
+            let missing = Provider::new("not configured", Arc::new(MissingGateway));
+            providers.push(Provider { serves: Serves::Rest, ..missing });
+        }
+        Ok(Connection::providers(providers))
+    }),
+};
 
 fn is_name(text: &str) -> bool {
     let allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '_');
@@ -47,7 +64,7 @@ fn is_name(text: &str) -> bool {
 }
 
 /// The name of a gateway and an address there. Whether the gateway is configured shows when a message is sent.
-pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
+fn check_address(text: &str) -> Result<String, AddressError> {
     let error = |why| {
         let cure = "give the gateway's name and the address there, such as matrix:!room:example.org";
         AddressError::new(text, "an address at a gateway", why, cure)
@@ -78,16 +95,15 @@ impl Gateways {
         settings.iter().map(new).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Those of one channel, in order of name.
-    pub(super) fn providers(&self, channel: Channel) -> Vec<Arc<dyn Provider>> {
-        let of_channel = |gateway: &&Arc<Gateway>| gateway.settings.serves(channel);
-        let provider = |gateway: &Arc<Gateway>| {
-            Arc::new(GatewayProvider { gateway: Arc::clone(gateway), channel }) as Arc<dyn Provider>
-        };
-        let mut found: Vec<_> = self.0.iter().filter(of_channel).map(provider).collect();
-        if channel == Channel::Gateway && !found.is_empty() {
-            let known = found.iter().map(|provider| provider.name().to_owned()).collect();
-            found.push(Arc::new(MissingGateway { known }));
+    /// For each channel that they serve, in order of name.
+    pub(crate) fn providers(&self) -> Vec<(Channel, Provider)> {
+        let mut found = Vec::new();
+        for gateway in &self.0 {
+            for channel in Channel::ALL.iter().copied().filter(|channel| gateway.settings.serves(*channel)) {
+                let transport = Arc::new(GatewayTransport { gateway: Arc::clone(gateway), channel });
+                let serves = if channel == Channel::Gateway { Serves::Named } else { Serves::All };
+                found.push((channel, Provider { name: gateway.settings.name.clone(), transport, serves }));
+            }
         }
         found
     }
@@ -149,7 +165,7 @@ impl Gateway {
         hidden.fold(text.to_owned(), |text, (hidden, instead)| text.replace(hidden, instead))
     }
 
-    async fn send(&self, message: &Message, channel: Channel) -> Attempt {
+    async fn send(&self, message: &Message, channel: Channel) -> Outcome {
         let to = match channel {
             Channel::Gateway => message.to.address.split_once(':').map_or("", |(_, address)| address),
             _ => &message.to.address,
@@ -161,40 +177,32 @@ impl Gateway {
         let content = Arc::new(Content::of(message));
         let document = fields::document(request, &content);
         let values = fields::values(&document, &content, &self.secrets);
-        let attempt = match &self.sender {
+        let outcome = match &self.sender {
             Sender::Http(http) => http.send(&values).await,
             Sender::Program(program) => {
                 program.send(&values, &fields::complete_document(request, &content)).await
             }
         };
-        match attempt {
-            sent @ Attempt::Sent { .. } => sent,
-            Attempt::Refused { reason } => Attempt::Refused { reason: self.shown(&reason, to) },
-            Attempt::Unknown { reason } => Attempt::Unknown { reason: self.shown(&reason, to) },
-            Attempt::Unavailable { reason, after, todo } => {
-                Attempt::Unavailable { reason: self.shown(&reason, to), after, todo }
+        match outcome {
+            sent @ Outcome::Sent { .. } => sent,
+            Outcome::Permanent { reason } => Outcome::Permanent { reason: self.shown(&reason, to) },
+            Outcome::Unknown { reason } => Outcome::Unknown { reason: self.shown(&reason, to) },
+            Outcome::Retry { reason, after, todo } => {
+                Outcome::Retry { reason: self.shown(&reason, to), after, todo }
             }
         }
     }
 }
 
 /// A gateway in the list of one channel.
-struct GatewayProvider {
+struct GatewayTransport {
     gateway: Arc<Gateway>,
     channel: Channel,
 }
 
 #[async_trait]
-impl Provider for GatewayProvider {
-    fn name(&self) -> &str {
-        &self.gateway.settings.name
-    }
-
-    fn serves(&self, address: &str) -> bool {
-        self.channel != Channel::Gateway || address.split(':').next() == Some(self.name())
-    }
-
-    async fn send(&self, message: &Message) -> Attempt {
+impl Transport for GatewayTransport {
+    async fn send(&self, message: &Message) -> Outcome {
         self.gateway.send(message, self.channel).await
     }
 
@@ -204,29 +212,15 @@ impl Provider for GatewayProvider {
 }
 
 /// Gets the messages for gateways that are not configured.
-struct MissingGateway {
-    known: BTreeSet<String>,
-}
+struct MissingGateway;
 
 #[async_trait]
-impl Provider for MissingGateway {
-    fn name(&self) -> &str {
-        "not configured"
-    }
-
-    fn serves(&self, address: &str) -> bool {
-        !address.split(':').next().is_some_and(|name| self.known.contains(name))
-    }
-
-    fn is_configured(&self) -> bool {
-        false
-    }
-
-    async fn send(&self, message: &Message) -> Attempt {
+impl Transport for MissingGateway {
+    async fn send(&self, message: &Message) -> Outcome {
         let name = message.to.address.split(':').next().unwrap_or_default();
         let todo = "add [deliver.gateway.NAME] to the server's configuration, or correct the contact method's address";
         let reason = format!("there is no gateway `{name}`");
-        Attempt::Unavailable { reason, after: None, todo: Some(todo) }
+        Outcome::Retry { reason, after: None, todo: Some(todo) }
     }
 }
 

@@ -32,8 +32,8 @@ const REQUEST_KEYS: [&str; 10] = [
 
 /// A gateway.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Settings {
-    pub name: String,
+pub(crate) struct Settings {
+    pub(crate) name: String,
     /// The telephone channels that it serves; empty: it has contact methods of its own.
     pub(super) channels: Vec<Channel>,
     /// For one message.

@@ -142,7 +142,7 @@ impl Receivers {
         let status = response.status();
         let said = format!("the receiver answered {status}");
         match status {
-            status if status.is_success() => Outcome::Sent { receipt: status.to_string().into() },
+            status if status.is_success() => Outcome::Sent { receipt: status.to_string() },
             status if status.is_redirection() => permanent(&format!("{said}: redirects are not followed")),
             StatusCode::REQUEST_TIMEOUT
             | StatusCode::TOO_EARLY
@@ -205,5 +205,5 @@ pub(super) fn permanent(reason: &str) -> Outcome {
 }
 
 fn retry(after: Option<Duration>, reason: &str) -> Outcome {
-    Outcome::Retry { after, reason: reason.into() }
+    Outcome::Retry { after, reason: reason.into(), todo: None }
 }

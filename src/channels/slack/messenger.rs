@@ -3,18 +3,17 @@
 //! Slack recognises no repeats. So after an error of its servers, or without an answer, a message may have arrived.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use pd_base::clock::SharedClock;
+use pd_base::mutex::Mutex;
 use pd_domain::purpose::Purpose;
-use pd_pipeline::notify::transport::{Message, SentMessages, Updated};
+use pd_pipeline::notify::transport::{Message, Outcome, Transport, Updated};
 use serde_json::{Value, json};
 
 use super::blocks;
 use super::web_api::{CallError, WebApi, is_about_content};
-use crate::providers::{Attempt, Provider};
 
 /// The pause that Slack asks for between messages in one conversation.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -41,9 +40,9 @@ impl Messenger {
     }
 
     /// Returns the conversation and Slack's name for the message.
-    async fn post(&self, message: &Message) -> Result<String, Attempt> {
+    async fn post(&self, message: &Message) -> Result<String, Outcome> {
         let now = self.clock.monotonic();
-        let wait = self.turns.take(&message.to.address, now).map_err(|after| Attempt::Unavailable {
+        let wait = self.turns.take(&message.to.address, now).map_err(|after| Outcome::Retry {
             reason: "Slack accepts one message a second for a person".to_owned(),
             after: Some(after),
             todo: None,
@@ -72,20 +71,20 @@ impl Messenger {
     }
 
     /// The conversation of the app with a member, which is opened if there is none. A channel is one itself.
-    async fn conversation(&self, member: &str) -> Result<String, Attempt> {
+    async fn conversation(&self, member: &str) -> Result<String, Outcome> {
         if super::is_channel(member) {
             return Ok(member.to_owned());
         }
-        let known = || self.conversations.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = || self.conversations.lock();
         if let Some(conversation) = known().get(member) {
             return Ok(conversation.clone());
         }
-        let unavailable = |reason| Attempt::Unavailable { reason, after: None, todo: None };
+        let unavailable = |reason| Outcome::Retry { reason, after: None, todo: None };
         let opened = self.api.call("conversations.open", &json!({"users": member})).await;
         let opened = opened.map_err(|error| match error.into() {
             // No message was sent so far.
-            Attempt::Unknown { reason } => unavailable(reason),
-            attempt => attempt,
+            Outcome::Unknown { reason } => unavailable(reason),
+            outcome => outcome,
         })?;
         let Some(conversation) = opened["channel"]["id"].as_str() else {
             return Err(unavailable("Slack did not name the conversation".to_owned()));
@@ -100,21 +99,14 @@ impl Messenger {
 }
 
 #[async_trait]
-impl Provider for Messenger {
-    fn name(&self) -> &str {
-        "slack"
-    }
-
-    async fn send(&self, message: &Message) -> Attempt {
+impl Transport for Messenger {
+    async fn send(&self, message: &Message) -> Outcome {
         match self.post(message).await {
-            Ok(receipt) => Attempt::Sent { receipt },
-            Err(attempt) => attempt,
+            Ok(receipt) => Outcome::Sent { receipt },
+            Err(outcome) => outcome,
         }
     }
-}
 
-#[async_trait]
-impl SentMessages for Messenger {
     async fn update(&self, receipt: &str, message: &Message) -> Updated {
         let Some((conversation, name)) = receipt.split_once(SEPARATOR) else { return Updated::Finally };
         let mut body = blocks::message(message, self.has_buttons);
@@ -122,13 +114,13 @@ impl SentMessages for Messenger {
         body["ts"] = json!(name);
         let Err(error) = self.api.call("chat.update", &body).await else { return Updated::Finally };
         match error.into() {
-            Attempt::Unavailable { after, todo: None, .. } => Updated::Later { after },
-            Attempt::Unknown { .. } => Updated::Later { after: None },
-            Attempt::Unavailable { reason, .. } | Attempt::Refused { reason } => {
+            Outcome::Retry { after, todo: None, .. } => Updated::Later { after },
+            Outcome::Unknown { .. } => Updated::Later { after: None },
+            Outcome::Retry { reason, .. } | Outcome::Permanent { reason } => {
                 tracing::warn!(reason, "a message in Slack keeps showing an old state");
                 Updated::Finally
             }
-            Attempt::Sent { .. } => Updated::Finally,
+            Outcome::Sent { .. } => Updated::Finally,
         }
     }
 }
@@ -140,7 +132,7 @@ struct Turns(Mutex<BTreeMap<String, Duration>>);
 impl Turns {
     /// How long to wait before the next message; as an error if that is too long.
     fn take(&self, member: &str, now: Duration) -> Result<Duration, Duration> {
-        let mut next = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut next = self.0.lock();
         next.retain(|_, at| *at > now);
         let at = next.get(member).copied().unwrap_or(now);
         let wait = at.saturating_sub(now);
@@ -167,6 +159,6 @@ mod tests {
         assert_eq!(taken("U2", 100), Ok(second(0)));
         assert_eq!(taken("U1", 102), Ok(second(3)));
         assert_eq!(taken("U1", 200), Ok(second(0)));
-        assert_eq!(turns.0.lock().map(|next| next.len()).ok(), Some(1));
+        assert_eq!(turns.0.lock().len(), 1);
     }
 }

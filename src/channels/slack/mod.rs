@@ -17,41 +17,47 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::address::AddressError;
-use pd_base::clock::SharedClock;
 use pd_base::config::{Section, path, url, within};
-use pd_pipeline::notify::transport::{Message, SentMessages};
-use serde_json::Value;
+use pd_domain::channel::Channel;
 use url::Url;
 
 use self::buttons::{Buttons, Replies};
 use self::messenger::Messenger;
 use self::socket::Socket;
 use self::web_api::WebApi;
-use super::answers::{Callbacks, Polled};
+use super::driver::{Addresses, Configured, Connection, Deps, Driver, Setup};
+use super::preview::Preview;
 use super::provider_client::read_secret;
 use super::providers::Provider;
 
 /// For one request. A message may take three, and has to wait for its turn; all of it must fit into the channel's timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
+pub(crate) const DRIVER: Driver = Driver {
+    channel: Channel::Slack,
+    addresses: Addresses::Separate { user: check_address, team: check_channel },
+    preview: |message| Preview::structured(&blocks::message(message, true)),
+    setup: Setup::Section(|section, _| Some(Configured::new(Settings::read(section)?, connect))),
+};
+
 /// `[deliver.slack]`
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Settings {
+struct Settings {
     /// The file with the bot token of the app.
-    pub token_file: PathBuf,
+    token_file: PathBuf,
     /// The file with the secret that signs requests to `/answers/slack`.
-    pub signing_secret_file: Option<PathBuf>,
+    signing_secret_file: Option<PathBuf>,
     /// The file with the app-level token, for answers without a public address.
-    pub app_token_file: Option<PathBuf>,
+    app_token_file: Option<PathBuf>,
     /// The address of Slack's Web API.
-    pub url: Url,
+    url: Url,
     /// For one request.
-    pub timeout: Duration,
+    timeout: Duration,
 }
 
 impl Settings {
     /// `None`: no Slack app is set up.
-    pub(super) fn read(section: &mut Section<'_, '_>) -> Option<Self> {
+    fn read(section: &mut Section<'_, '_>) -> Option<Self> {
         const API: &str = "expected the address of a Web API, such as \"https://slack.com/api\"";
         let token_file = section.text("token_file", path);
         let signing_secret_file = section.text("signing_secret_file", path);
@@ -70,7 +76,7 @@ impl Settings {
 }
 
 /// The id of a member, also from what one copies in Slack: the link to a profile, or a mention.
-pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
+fn check_address(text: &str) -> Result<String, AddressError> {
     const HINT: &str = "open the person's profile in Slack, and choose ⋮ and `Copy member ID`";
     match id_in(text) {
         Some(id) if id.starts_with(['U', 'W']) => Ok(id.to_owned()),
@@ -83,7 +89,7 @@ pub(super) fn check_address(text: &str) -> Result<String, AddressError> {
 }
 
 /// The id of a channel, also from its link.
-pub(super) fn check_channel(text: &str) -> Result<String, AddressError> {
+fn check_channel(text: &str) -> Result<String, AddressError> {
     const HINT: &str = "open the channel's menu in Slack, and choose `Copy link`";
     let id = id_in(text).filter(|id| is_channel(id)).map(str::to_owned);
     id.ok_or_else(|| AddressError::new(text, "a channel of Slack", "it is not an id such as C012AB3CD", HINT))
@@ -102,39 +108,24 @@ fn id_in(text: &str) -> Option<&str> {
     is_id.then_some(id)
 }
 
-/// The message as Slack shows it.
-pub(super) fn body(message: &Message) -> Value {
-    blocks::message(message, true)
-}
-
-/// What an app can be used for.
-pub(super) struct Services {
-    pub(super) provider: Arc<dyn Provider>,
-    pub(super) callbacks: Option<Arc<dyn Callbacks>>,
-    pub(super) polled: Vec<Arc<dyn Polled>>,
-    pub(super) sent: Arc<dyn SentMessages>,
-}
-
-/// Fails if a secret cannot be read, or the system's certificates.
-pub(super) fn connect(settings: &Settings, clock: &SharedClock) -> Result<Services, String> {
+fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
+    let clock = deps.clock;
     let web_api =
         |token: &Path| WebApi::new(&settings.url, read_secret(token)?, settings.timeout, Arc::clone(clock));
     let signing_secret = settings.signing_secret_file.as_deref().map(read_secret).transpose()?;
     let app_api = settings.app_token_file.as_deref().map(web_api).transpose()?;
     let has_buttons = signing_secret.is_some() || app_api.is_some();
     let messenger = Messenger::new(web_api(&settings.token_file)?, has_buttons, Arc::clone(clock));
-    let messenger = Arc::new(messenger);
-    let (mut callbacks, mut polled): (_, Vec<Arc<dyn Polled>>) = (None, Vec::new());
+    let mut connection = Connection::providers(vec![Provider::new("slack", Arc::new(messenger))]);
     if let Some(secret) = signing_secret {
         let replies = Arc::new(Replies::new(settings.timeout, Arc::clone(clock))?);
-        polled.push(Arc::clone(&replies) as Arc<dyn Polled>);
-        let buttons = Buttons::new(secret, replies, Arc::clone(clock));
-        callbacks = Some(Arc::new(buttons) as Arc<dyn Callbacks>);
+        connection.polled.push(Arc::<Replies>::clone(&replies));
+        connection.callbacks.push(Arc::new(Buttons::new(secret, replies, Arc::clone(clock))));
     }
     if let Some(api) = app_api {
-        polled.push(Arc::new(Socket::new(api, settings.timeout, Arc::clone(clock))?));
+        connection.polled.push(Arc::new(Socket::new(api, settings.timeout, Arc::clone(clock))?));
     }
-    Ok(Services { provider: Arc::clone(&messenger) as Arc<dyn Provider>, callbacks, polled, sent: messenger })
+    Ok(connection)
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use http::StatusCode;
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
+use pd_pipeline::notify::transport::Outcome;
 use reqwest::header::{CONNECTION, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_VERSION, UPGRADE};
 use reqwest::{Client, Upgraded, redirect};
 use serde_json::{Value, json};
@@ -25,7 +26,6 @@ use super::buttons::{Replies, Reply, pressed};
 use super::web_api::{CallError, WebApi};
 use crate::answers::{Polled, Received};
 use crate::http_client::causes;
-use crate::providers::Attempt;
 
 /// Slack sends a ping more often than this, so a longer silence means that the connection is lost.
 const SILENCE_MAX: Duration = Duration::from_secs(55);
@@ -177,14 +177,12 @@ fn acknowledgement(envelope: &Value) -> Message {
 
 fn reason(error: CallError) -> String {
     match error.into() {
-        Attempt::Unavailable { reason, todo: Some(_), .. } => {
+        Outcome::Retry { reason, todo: Some(_), .. } => {
             format!(
                 "{reason}: `app_token_file` needs an app-level token (xapp-…) with the scope connections:write"
             )
         }
-        Attempt::Unavailable { reason, .. } | Attempt::Refused { reason } | Attempt::Unknown { reason } => {
-            reason
-        }
-        Attempt::Sent { receipt } => receipt,
+        Outcome::Retry { reason, .. } | Outcome::Permanent { reason } | Outcome::Unknown { reason } => reason,
+        Outcome::Sent { receipt } => receipt,
     }
 }

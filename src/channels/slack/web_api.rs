@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use pd_base::clock::SharedClock;
+use pd_pipeline::notify::transport::Outcome;
 use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
 use serde_json::Value;
 use url::Url;
 
 use crate::provider_client::ProviderClient;
-use crate::providers::Attempt;
 
 pub(super) struct WebApi {
     client: ProviderClient,
@@ -24,7 +24,7 @@ pub(super) enum CallError {
     /// Slack refused it, by this name: `channel_not_found`.
     Refused { error: String, after: Option<Duration> },
     /// There was no usable answer.
-    Failed(Attempt),
+    Failed(Outcome),
 }
 
 impl WebApi {
@@ -58,9 +58,9 @@ impl WebApi {
                 let reason = format!("Slack answered {status}");
                 Err(CallError::Failed(
                     if status.is_client_error() || status == StatusCode::SERVICE_UNAVAILABLE {
-                        Attempt::Unavailable { reason, after, todo: None }
+                        Outcome::Retry { reason, after, todo: None }
                     } else {
-                        Attempt::Unknown { reason }
+                        Outcome::Unknown { reason }
                     },
                 ))
             }
@@ -68,7 +68,7 @@ impl WebApi {
     }
 }
 
-impl From<CallError> for Attempt {
+impl From<CallError> for Outcome {
     fn from(error: CallError) -> Self {
         match error {
             CallError::Refused { error, after } => meaning(&error, after),
@@ -91,15 +91,15 @@ pub(super) fn is_about_content(error: &str) -> bool {
 }
 
 /// What an error of a method means for a message.
-fn meaning(error: &str, after: Option<Duration>) -> Attempt {
+fn meaning(error: &str, after: Option<Duration>) -> Outcome {
     let reason = format!("Slack answered {error}");
     let todo = match error {
         // The address, or the text.
         "channel_not_found" | "user_not_found" | "users_not_found" | "user_not_visible" | "user_disabled"
-        | "cannot_dm_bot" | "is_archived" => return Attempt::Refused { reason },
-        content if is_about_content(content) => return Attempt::Refused { reason },
+        | "cannot_dm_bot" | "is_archived" => return Outcome::Permanent { reason },
+        content if is_about_content(content) => return Outcome::Permanent { reason },
         // The documents say that a part may have succeeded.
-        "fatal_error" | "internal_error" => return Attempt::Unknown { reason },
+        "fatal_error" | "internal_error" => return Outcome::Unknown { reason },
         "missing_scope" | "no_permission" => {
             "give the Slack app the scopes chat:write and im:write, and install it again"
         }
@@ -123,7 +123,7 @@ fn meaning(error: &str, after: Option<Duration>) -> Attempt {
             "ask an administrator of the Slack workspace to let the app send messages"
         }
         // `ratelimited`, `service_unavailable` and the like pass by themselves.
-        _ => return Attempt::Unavailable { reason, after, todo: None },
+        _ => return Outcome::Retry { reason, after, todo: None },
     };
-    Attempt::Unavailable { reason, after, todo: Some(todo) }
+    Outcome::Retry { reason, after, todo: Some(todo) }
 }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use pd_pipeline::notify::transport::Outcome;
 use reqwest::StatusCode;
 
 use crate::provider_client::Answer;
-use crate::providers::Attempt;
 
 /// What stands in the way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -61,13 +61,13 @@ fn cause(code: u64) -> Cause {
 }
 
 /// What became of a request for a message or a call.
-pub(super) fn outcome(answer: &Answer) -> Attempt {
+pub(super) fn outcome(answer: &Answer) -> Outcome {
     let body = answer.json();
     let text = |key: &str| body[key].as_str().unwrap_or_default();
     if answer.status.is_success() {
         return match text("sid") {
-            "" => Attempt::Unknown { reason: format!("{}, without the message's SID", answer.status) },
-            sid => Attempt::Sent { receipt: sid.to_owned() },
+            "" => Outcome::Unknown { reason: format!("{}, without the message's SID", answer.status) },
+            sid => Outcome::Sent { receipt: sid.to_owned() },
         };
     }
     let code = body["code"].as_u64();
@@ -76,21 +76,20 @@ pub(super) fn outcome(answer: &Answer) -> Attempt {
         (message, Some(code)) => format!("{} ({code})", message.trim_end_matches('.')),
         (message, None) => message.to_owned(),
     };
-    let unavailable =
-        |after: Option<Duration>, todo| Attempt::Unavailable { reason: reason.clone(), after, todo };
+    let unavailable = |after: Option<Duration>, todo| Outcome::Retry { reason: reason.clone(), after, todo };
     match answer.status {
         // Never processed, as Twilio documents.
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {
             unavailable(answer.retry_after, None)
         }
         // Twilio warns that the message may have been sent.
-        status if status.is_server_error() => Attempt::Unknown { reason },
+        status if status.is_server_error() => Outcome::Unknown { reason },
         StatusCode::UNAUTHORIZED => unavailable(None, Some(LOGIN)),
         _ => match code.map_or(Cause::Account(OTHER), cause) {
-            Cause::Address if code == Some(21610) => Attempt::Refused {
+            Cause::Address if code == Some(21610) => Outcome::Permanent {
                 reason: format!("{reason}: text START to the number that messages come from"),
             },
-            Cause::Address => Attempt::Refused { reason },
+            Cause::Address => Outcome::Permanent { reason },
             Cause::Account(todo) => unavailable(None, Some(todo)),
             Cause::Limit => unavailable(answer.retry_after, None),
         },
@@ -162,20 +161,20 @@ mod tests {
             let body = json!({"code": code, "message": "It says so.", "status": status});
             let reason = format!("It says so ({code})");
             match outcome(&answer(status, &body)) {
-                Attempt::Refused { reason: said } => {
+                Outcome::Permanent { reason: said } => {
                     assert!(expected == "refused" && said.starts_with(&reason), "{code}: {said}");
                 }
-                Attempt::Unavailable { reason: said, after: wait, todo } => {
+                Outcome::Retry { reason: said, after: wait, todo } => {
                     assert_eq!((said, todo.unwrap_or("later")), (reason, expected));
                     assert_eq!(wait, after.filter(|_| todo.is_none()), "{code}");
                 }
-                it => assert_eq!((it, expected), (Attempt::Unknown { reason }, "unknown")),
+                it => assert_eq!((it, expected), (Outcome::Unknown { reason }, "unknown")),
             }
         }
         let sent = outcome(&answer(201, &json!({"sid": "SM1", "status": "queued"})));
-        assert_eq!(sent, Attempt::Sent { receipt: "SM1".to_owned() });
+        assert_eq!(sent, Outcome::Sent { receipt: "SM1".to_owned() });
         // A login page of the network, for instance.
-        assert!(matches!(outcome(&answer(200, &json!("hello"))), Attempt::Unknown { .. }));
+        assert!(matches!(outcome(&answer(200, &json!("hello"))), Outcome::Unknown { .. }));
     }
 
     #[test]

@@ -12,6 +12,7 @@ mod voice;
 
 use std::sync::Arc;
 
+use pd_domain::channel::Channel;
 use reqwest::RequestBuilder;
 use serde_json::Value;
 use url::Url;
@@ -20,14 +21,14 @@ use self::callbacks::SignedCallbacks;
 use self::polling::{Poller, SentMessages};
 pub use self::settings::{Sender, Settings};
 use pd_base::clock::SharedClock;
-use pd_pipeline::notify::transport::Message;
+use pd_pipeline::notify::transport::{Message, Outcome};
 
 use self::sms::Sms;
 use self::voice::Voice;
 use super::answers::{Callbacks, Polled};
 use super::content::Content;
 use super::provider_client::{ProviderClient, read_secret};
-use super::providers::{Attempt, Provider};
+use super::providers::Provider;
 
 /// In the configuration, in the status, and in the URL that Twilio calls.
 pub(super) const NAME: &str = "twilio";
@@ -45,8 +46,7 @@ pub(super) fn spoken_text(message: &Message) -> String {
 
 /// What an account can be used for.
 pub(super) struct Services {
-    pub(super) sms: Option<Arc<dyn Provider>>,
-    pub(super) phone: Option<Arc<dyn Provider>>,
+    pub(super) providers: Vec<(Channel, Provider)>,
     /// One of these two passes on answers.
     pub(super) callbacks: Option<Arc<dyn Callbacks>>,
     pub(super) polled: Option<Arc<dyn Polled>>,
@@ -72,12 +72,9 @@ pub(super) fn connect(settings: &Settings, clock: &SharedClock) -> Result<Servic
     let phone = settings.voice_from.clone().map(|from| Arc::new(Voice { twilio: Arc::clone(&twilio), from }));
     let callbacks = settings.callbacks.then(|| Arc::new(SignedCallbacks::new(token)) as Arc<dyn Callbacks>);
     let polled = (!settings.callbacks).then(|| Arc::new(Poller::new(twilio, sms.clone())) as Arc<dyn Polled>);
-    Ok(Services {
-        sms: sms.map(|it| it as Arc<dyn Provider>),
-        phone: phone.map(|it| it as Arc<dyn Provider>),
-        callbacks,
-        polled,
-    })
+    let sms = sms.map(|sms| (Channel::Sms, Provider::new(NAME, sms)));
+    let phone = phone.map(|voice| (Channel::Phone, Provider::new(NAME, voice)));
+    Ok(Services { providers: sms.into_iter().chain(phone).collect(), callbacks, polled })
 }
 
 /// An account, by its REST API.
@@ -96,22 +93,22 @@ struct Twilio {
 
 impl Twilio {
     /// Creates a message or a call, once.
-    async fn create(&self, resource: &str, form: &[(&str, &str)]) -> Attempt {
+    async fn create(&self, resource: &str, form: &[(&str, &str)]) -> Outcome {
         let Ok(url) = self.account.join(resource) else {
-            return Attempt::Refused { reason: format!("{resource} is no resource") };
+            return Outcome::Permanent { reason: format!("{resource} is no resource") };
         };
         let login = |request: RequestBuilder| request.basic_auth(&self.login.0, Some(&self.login.1));
         match self.client.post_form(url, form, login).await {
             Ok(answer) => errors::outcome(&answer),
-            Err(attempt) => attempt,
+            Err(outcome) => outcome,
         }
     }
 
     /// Reads a resource: a path within the account, or one that Twilio gave.
-    async fn read(&self, path: &str) -> Result<Value, Attempt> {
+    async fn read(&self, path: &str) -> Result<Value, Outcome> {
         let url = self.account.join(path).ok().filter(|url| url.origin() == self.account.origin());
         // The login is for Twilio alone.
-        let url = url.ok_or_else(|| Attempt::Refused { reason: format!("{path} is not at Twilio") })?;
+        let url = url.ok_or_else(|| Outcome::Permanent { reason: format!("{path} is not at Twilio") })?;
         let request = self.client.http().get(url).basic_auth(&self.login.0, Some(&self.login.1));
         let answer = self.client.ask(request).await?;
         if answer.status.is_success() { Ok(answer.json()) } else { Err(errors::outcome(&answer)) }
@@ -124,18 +121,18 @@ impl Twilio {
     }
 
     /// Remembers a message whose report has to be asked for.
-    fn await_report(&self, attempt: &Attempt, message: &Message, resource: &'static str) {
-        if let (Attempt::Sent { receipt }, false) = (attempt, self.callbacks) {
+    fn await_report(&self, outcome: &Outcome, message: &Message, resource: &'static str) {
+        if let (Outcome::Sent { receipt }, false) = (outcome, self.callbacks) {
             self.sent.add(resource, receipt, message, self.clock.monotonic());
         }
     }
 }
 
 /// Refuses a number without its country's code, which would reach somebody else or nobody.
-fn international(address: &str) -> Result<(), Attempt> {
+fn international(address: &str) -> Result<(), Outcome> {
     if address.starts_with('+') {
         return Ok(());
     }
     let reason = "the number has no country code: change the contact method to one such as +49 170 1234567";
-    Err(Attempt::Refused { reason: reason.to_owned() })
+    Err(Outcome::Permanent { reason: reason.to_owned() })
 }

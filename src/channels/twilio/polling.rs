@@ -1,13 +1,14 @@
 //! Asks Twilio for answers and reports, where it cannot call this installation.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::event::ellipsis;
-use pd_pipeline::notify::transport::Message;
+use pd_pipeline::notify::transport::{Message, Outcome};
 use serde_json::Value;
 use url::form_urlencoded::Serializer;
 
@@ -18,7 +19,6 @@ use super::sms::{Sms, fitting};
 use super::{NAME, Twilio};
 use crate::answers::{Polled, Received};
 use crate::poll_pause::PollPause;
-use crate::providers::Attempt;
 
 /// The pause while answers are likely: a message was sent lately.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -71,7 +71,7 @@ impl SentMessages {
     }
 
     fn with<R>(&self, now: Duration, work: impl FnOnce(&mut VecDeque<SentMessage>) -> R) -> R {
-        let mut sent = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sent = self.0.lock();
         while sent.front().is_some_and(|it| now.saturating_sub(it.sent_at) > REPORT_TIME) {
             sent.pop_front();
         }
@@ -123,7 +123,7 @@ impl Poller {
     }
 
     /// Adds reports of messages that did not arrive.
-    async fn reports(&self, received: &mut Vec<Received>) -> Result<(), Attempt> {
+    async fn reports(&self, received: &mut Vec<Received>) -> Result<(), Outcome> {
         for (resource, sid, token) in self.twilio.sent.due(self.twilio.clock.monotonic()) {
             let message = self.twilio.read(&format!("{resource}/{sid}.json")).await?;
             let text = |key: &str| message[key].as_str().unwrap_or_default();
@@ -137,7 +137,7 @@ impl Poller {
     }
 
     /// Adds new text messages to our number, the newest first.
-    async fn texts(&self, received: &mut Vec<Received>) -> Result<(), Attempt> {
+    async fn texts(&self, received: &mut Vec<Received>) -> Result<(), Outcome> {
         let Some(sms) = &self.sms else { return Ok(()) };
         let since = self.twilio.clock.now().minus(TEXTS_SINCE);
         let mut path = texts_path(since, &sms.from);
@@ -153,7 +153,7 @@ impl Poller {
                 _ => break,
             }
         }
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.seen.lock();
         *seen = seen.split_off(&(since, String::new()));
         Ok(())
     }
@@ -164,7 +164,7 @@ impl Poller {
         if text("direction") != "inbound" {
             return None;
         }
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.seen.lock();
         let is_new = seen.insert((at, text("sid").to_owned()));
         if is_new { incoming(text("sid"), text("from"), text("body")) } else { None }
     }
@@ -191,9 +191,11 @@ impl Polled for Poller {
             None => self.pause.succeeded(),
             // They do not wait for it.
             Some(_) if !received.is_empty() => {}
-            Some(Attempt::Unavailable { reason, todo, .. }) => self.pause.after_failure(&reason, todo).await,
+            Some(Outcome::Retry { reason, todo, .. }) => self.pause.after_failure(&reason, todo).await,
             Some(
-                Attempt::Refused { reason } | Attempt::Unknown { reason } | Attempt::Sent { receipt: reason },
+                Outcome::Permanent { reason }
+                | Outcome::Unknown { reason }
+                | Outcome::Sent { receipt: reason },
             ) => {
                 self.pause.after_failure(&reason, None).await;
             }

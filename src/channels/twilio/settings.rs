@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use pd_base::address;
 use pd_base::config::{Section, path, timeout, url};
+use pd_domain::channel::Channel;
 use url::{Host, Url};
 
 const API: &str = "https://api.twilio.com";
@@ -39,6 +40,11 @@ pub enum Sender {
 }
 
 impl Settings {
+    pub(crate) fn serves(&self, channel: Channel) -> bool {
+        (channel == Channel::Sms && self.from.is_some())
+            || (channel == Channel::Phone && self.voice_from.is_some())
+    }
+
     /// `None`: the section is missing, or not complete.
     pub(crate) fn read(section: &mut Section<'_, '_>, public_url: Option<&Url>) -> Option<Self> {
         let account = section.text("account", |text| sid(text, "AC"));

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use pd_pipeline::notify::transport::Message;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
 use super::keys::Keys;
 use super::settings::Sender;
-use super::{NAME, Twilio, international};
+use super::{Twilio, international};
 use crate::content::Content;
-use crate::providers::{Attempt, Provider};
 use crate::text::simple_signs;
 
 /// The characters that a segment of 153 has room for: the GSM alphabet.
@@ -30,18 +29,14 @@ pub(super) struct Sms {
 }
 
 #[async_trait]
-impl Provider for Sms {
-    fn name(&self) -> &str {
-        NAME
-    }
-
-    async fn send(&self, message: &Message) -> Attempt {
+impl Transport for Sms {
+    async fn send(&self, message: &Message) -> Outcome {
         if let Err(refused) = international(&message.to.address) {
             return refused;
         }
-        let attempt = self.write(&message.to.address, &text(message), self.twilio.report_url(message)).await;
-        self.twilio.await_report(&attempt, message, "Messages");
-        attempt
+        let outcome = self.write(&message.to.address, &text(message), self.twilio.report_url(message)).await;
+        self.twilio.await_report(&outcome, message, "Messages");
+        outcome
     }
 
     fn senders(&self) -> Vec<String> {
@@ -55,7 +50,7 @@ impl Provider for Sms {
 
 impl Sms {
     /// Sends a text to a number.
-    pub(super) async fn write(&self, to: &str, text: &str, report_url: Option<String>) -> Attempt {
+    pub(super) async fn write(&self, to: &str, text: &str, report_url: Option<String>) -> Outcome {
         let from = match &self.from {
             Sender::Number(number) => ("From", number.as_str()),
             Sender::Service(sid) => ("MessagingServiceSid", sid.as_str()),

@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use pd_domain::event::ellipsis;
-use pd_pipeline::notify::transport::Message;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
 use super::keys::Keys;
-use super::{NAME, Twilio, international};
+use super::{Twilio, international};
 use crate::content::Content;
-use crate::providers::{Attempt, Provider};
 
 /// Twilio accepts no more in a request.
 const TWIML_CHARS_MAX: usize = 4_000;
@@ -27,12 +26,8 @@ pub(super) struct Voice {
 }
 
 #[async_trait]
-impl Provider for Voice {
-    fn name(&self) -> &str {
-        NAME
-    }
-
-    async fn send(&self, message: &Message) -> Attempt {
+impl Transport for Voice {
+    async fn send(&self, message: &Message) -> Outcome {
         if let Err(refused) = international(&message.to.address) {
             return refused;
         }
@@ -51,9 +46,9 @@ impl Provider for Voice {
         if let Some(url) = &report_url {
             form.extend([("StatusCallback", url.as_str()), ("AsyncAmdStatusCallback", url.as_str())]);
         }
-        let attempt = self.twilio.create("Calls.json", &form).await;
-        self.twilio.await_report(&attempt, message, "Calls");
-        attempt
+        let outcome = self.twilio.create("Calls.json", &form).await;
+        self.twilio.await_report(&outcome, message, "Calls");
+        outcome
     }
 
     fn senders(&self) -> Vec<String> {

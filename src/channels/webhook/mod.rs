@@ -6,21 +6,38 @@
 mod event;
 mod signature;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use pd_base::address;
 use pd_base::clock::SharedClock;
 use pd_domain::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 use serde_json::Value;
 
+use super::content::Content;
+use super::driver::{Addresses, Connection, Driver, Setup};
+use super::preview::Preview;
 use super::receivers::{Receivers, Settings, permanent};
 
 /// Identifies the message; the same on each attempt.
 const ID_HEADER: &str = "x-webhook-id";
 
+pub(crate) const DRIVER: Driver = Driver {
+    channel: Channel::Webhook,
+    addresses: Addresses::Text(address::url),
+    preview: |message| Preview::json(Content::of(message).headline, &body(message)),
+    setup: Setup::Shared(|deps| {
+        Connection::direct(Webhook::new(deps.settings.webhook.clone(), Arc::clone(deps.clock)))
+    }),
+};
+
+/// It has connections of its own.
+pub(crate) const SUBSCRIPTION: Driver = Driver { channel: Channel::Subscription, ..DRIVER };
+
 /// The body about the first incident.
-pub(super) fn body(message: &Message) -> Value {
+fn body(message: &Message) -> Value {
     let body =
         message.about().first().map_or_else(|| event::ping(message), |about| event::body(message, about));
     serde_json::to_value(&body).unwrap_or_default()

@@ -153,10 +153,10 @@ pub(super) fn cannot_open(error: &crate::keyring::Error) -> AttemptOutcome {
 impl From<transport::Outcome> for AttemptOutcome {
     fn from(outcome: transport::Outcome) -> Self {
         match outcome {
-            transport::Outcome::Sent { receipt } => Self::Sent { receipt },
-            transport::Outcome::Retry { after, reason } => Self::Retry { after, reason },
-            transport::Outcome::Permanent { reason } => Self::Permanent { reason },
-            transport::Outcome::Unknown { reason } => Self::Unknown { reason },
+            transport::Outcome::Sent { receipt } => Self::Sent { receipt: receipt.into() },
+            transport::Outcome::Retry { after, reason, .. } => Self::Retry { after, reason: reason.into() },
+            transport::Outcome::Permanent { reason } => Self::Permanent { reason: reason.into() },
+            transport::Outcome::Unknown { reason } => Self::Unknown { reason: reason.into() },
         }
     }
 }

@@ -166,40 +166,42 @@ pub enum Outcome {
     /// The provider accepted it.
     Sent {
         /// The provider's name for it.
-        receipt: Arc<str>,
+        receipt: String,
     },
-    /// The provider certainly did not accept it, but may later.
+    /// The provider certainly did not accept it, for a reason of its own. It may later, and another one may now.
     Retry {
+        reason: String,
         /// The pause that the provider requests, if any.
         after: Option<Duration>,
-        reason: Arc<str>,
+        /// What an administrator has to change, if waiting does not help.
+        todo: Option<&'static str>,
     },
-    /// The provider refused it permanently.
-    Permanent { reason: Arc<str> },
+    /// The provider refuses this address or this text permanently; another one would, too.
+    Permanent { reason: String },
     /// Whether the provider accepted it is unknown.
-    Unknown { reason: Arc<str> },
+    Unknown { reason: String },
 }
 
 #[async_trait]
 pub trait Transport: Send + Sync + 'static {
-    /// Maximum time that `send` takes, whatever happens.
-    fn timeout(&self) -> Duration;
-
     /// Sends the message once, without retries of its own.
     async fn send(&self, message: &Message) -> Outcome;
+
+    /// Maximum time of `send`. After it, the outcome is unknown.
+    fn timeout(&self) -> Duration {
+        Duration::from_secs(30)
+    }
 
     /// The telephone numbers and mail addresses that its messages come from, for the contact card.
     fn senders(&self) -> Vec<String> {
         Vec::new()
     }
-}
 
-/// Messages that their provider can still change after they were sent.
-#[async_trait]
-pub trait SentMessages: Send + Sync + 'static {
-    /// Shows in a message how its incidents stand now. `receipt` is the provider's name for it, and `message` the same as
-    /// when it was sent, but about their latest state. Can be repeated.
-    async fn update(&self, receipt: &str, message: &Message) -> Updated;
+    /// Shows in a message that was sent how its incidents stand now, if the channel's row has `updates`. It gets the
+    /// provider's name for the message, and the same message about the latest state. Can be repeated.
+    async fn update(&self, _receipt: &str, _message: &Message) -> Updated {
+        Updated::Finally
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -22,7 +22,7 @@ use tokio::sync::watch;
 
 use super::compose::{self, Links, MessageContext};
 use super::events::EventLoader;
-use super::transport::{AboutIncident, Addressee, Message, MessageKind, SentMessages, Updated};
+use super::transport::{AboutIncident, Addressee, Message, MessageKind, Transport, Updated};
 use super::why;
 use crate::keyring::Keyring;
 use crate::keyring::answers::AnswerGrant;
@@ -45,7 +45,7 @@ pub struct Deps {
     pub clock: SharedClock,
     pub events: EventLoader,
     /// Those whose messages can be changed.
-    pub channels: BTreeMap<Channel, Arc<dyn SentMessages>>,
+    pub channels: BTreeMap<Channel, Arc<dyn Transport>>,
 }
 
 /// The channel and the provider's name for the message.

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use pd_api::deps as api;
-use pd_channels::preview::{Preview, Previews};
+use pd_channels::Transports;
+use pd_channels::preview::Preview;
 use pd_domain::channel::Channel;
 use pd_domain::id::UserId;
 use pd_domain::incident::Incident;
@@ -23,21 +24,17 @@ use crate::stores::Stores;
 
 struct MessagePreviews {
     previewer: Previewer,
-    channels: Previews,
+    transports: Arc<Transports>,
 }
 
 pub(crate) fn create(
     config: &Config,
+    transports: &Arc<Transports>,
     data_dir: &DataDir,
     stores: &Stores,
     world: &ProcessEnv,
     url: &Url,
 ) -> Arc<dyn api::MessagePreviews> {
-    let channels = Previews::new(&config.deliver).unwrap_or_else(|error| {
-        // They were read a moment ago, for the messages themselves.
-        tracing::warn!(error, "previews of messages use no templates");
-        Previews::default()
-    });
     let events = RawEvents::new(Arc::clone(&stores.doors), Arc::clone(&stores.archive));
     let previewer = Previewer {
         keyring: Arc::clone(&data_dir.keyring),
@@ -45,7 +42,7 @@ pub(crate) fn create(
         events: EventLoader::of(Arc::new(events)),
         clock: Arc::clone(&world.clock),
     };
-    Arc::new(MessagePreviews { previewer, channels })
+    Arc::new(MessagePreviews { previewer, transports: Arc::clone(transports) })
 }
 
 #[async_trait]
@@ -58,7 +55,7 @@ impl api::MessagePreviews for MessagePreviews {
         channel: Channel,
     ) -> Option<MessagePreview> {
         let message = self.previewer.message(state, user, incident, channel).await?;
-        let Preview { subject, text, body } = self.channels.preview(channel, &message);
+        let Preview { subject, text, body } = self.transports.preview(channel, &message);
         Some(MessagePreview { channel: channel.name().to_owned(), subject, text, body })
     }
 }

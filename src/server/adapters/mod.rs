@@ -1,6 +1,5 @@
 //! Implements the API's traits with the doors, the stages and the stores of this process.
 
-pub(crate) mod channel_providers;
 pub(crate) mod latest_state;
 pub(crate) mod mail_relays;
 pub(crate) mod message_previews;

@@ -37,7 +37,11 @@ impl Transport for DrillTransport {
     async fn send(&self, message: &Message) -> Outcome {
         if *self.down.borrow() == Some(self.channel) {
             // Nothing has left the process, so it was certainly not delivered.
-            return Outcome::Retry { after: None, reason: "a drill treats the provider as down".into() };
+            return Outcome::Retry {
+                after: None,
+                reason: "a drill treats the provider as down".into(),
+                todo: None,
+            };
         }
         if self.channel.spec().canary == Some(message.to.address.as_str()) {
             return Outcome::Sent { receipt: "a canary, seen by the drill".into() };

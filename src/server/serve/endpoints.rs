@@ -52,15 +52,25 @@ impl Server {
                 requests_per_minute: config.limits.requests_per_minute,
                 streams_max: usize::try_from(config.limits.streams).unwrap_or(usize::MAX),
                 on_call_contacts: config.on_call_contacts,
-                channels: self.channels.clone(),
-                senders: self.sources.providers.senders.clone(),
+                channels: self.sources.transports.usable(),
+                senders: self.sources.transports.senders(),
             },
             process: self.publish_status(),
             peers: self.peers.subscribe(),
             drills: Arc::new(adapters::DrillService(self.start_drills())),
-            mail_relays: Arc::new(MailRelays::new(self.email.clone(), Arc::clone(&self.world.clock))),
-            previews: message_previews::create(config, &self.data_dir, &self.stores, &self.world, &self.url),
-            callbacks: self.callbacks.clone(),
+            mail_relays: Arc::new(MailRelays::new(
+                self.sources.transports.email.clone(),
+                Arc::clone(&self.world.clock),
+            )),
+            previews: message_previews::create(
+                config,
+                &self.sources.transports,
+                &self.data_dir,
+                &self.stores,
+                &self.world,
+                &self.url,
+            ),
+            callbacks: self.sources.transports.callbacks.clone(),
             metrics: metrics::renderer(
                 Arc::clone(&self.sources),
                 Arc::clone(self.sender.metrics()),
@@ -71,7 +81,7 @@ impl Server {
             mail.start(config, inbound, Arc::new(deps.clone()), self.serving.clone());
         }
         tokio::spawn(pd_api::stream::Hub::new(deps.clone(), joins).run(self.serving.clone()));
-        let polling = pd_api::answers::poll(deps.clone(), self.polled.clone());
+        let polling = pd_api::answers::poll(deps.clone(), self.sources.transports.polled.clone());
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(polling));
         let rest = loading_gate::once_loaded(pd_api::router(deps), self.incidents.status.clone());
         let ids = Arc::clone(&self.world.ids);

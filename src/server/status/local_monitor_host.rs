@@ -127,9 +127,7 @@ impl LocalMonitorHost {
         Some(match email.send_plain(&mail).await {
             // A message that may have been delivered is not sent again.
             Outcome::Sent { .. } | Outcome::Unknown { .. } => AlertDelivery::Delivered,
-            Outcome::Retry { reason, .. } | Outcome::Permanent { reason } => {
-                AlertDelivery::Failed(reason.as_ref().to_owned())
-            }
+            Outcome::Retry { reason, .. } | Outcome::Permanent { reason } => AlertDelivery::Failed(reason),
         })
     }
 
@@ -191,7 +189,7 @@ impl MonitorHost for LocalMonitorHost {
                 .into_iter()
                 .map(|it| (it.relay, it.problem.map(|problem| problem.to_string())))
                 .collect(),
-            blocked_providers: self.sources.providers.blocked(),
+            blocked_providers: self.sources.transports.blocked(),
             disabled_subscribers: disabled.take(SUBSCRIBERS_MAX).map(label).collect(),
             failing,
             store: *self.store_health.borrow(),

@@ -12,6 +12,7 @@ use std::time::Duration;
 use pd_base::clock::SharedClock;
 use pd_base::config::{StoreUrl, Stores};
 use pd_base::time::Timestamp;
+use pd_channels::Transports;
 use pd_domain::format;
 use pd_domain::notify::limits::CLOCK_SKEW_MAX;
 use pd_pipeline::drill::plan::InjectedFault;
@@ -24,7 +25,6 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::stores::StoreKind;
-use crate::adapters::channel_providers::ChannelProviders;
 use crate::startup::file_permissions::PrivateFiles;
 use crate::status::load::Load;
 use crate::stores::clusters::Cluster;
@@ -40,7 +40,7 @@ pub(super) struct StatusSources {
     pub(super) intake_problem: watch::Receiver<Option<String>>,
     pub(super) scheduled: watch::Receiver<Statuses>,
     pub(super) load: Load,
-    pub(super) providers: ChannelProviders,
+    pub(super) transports: Arc<Transports>,
     pub(super) clock: SharedClock,
     pub(super) node: String,
     pub(super) process: String,
@@ -106,7 +106,7 @@ impl StatusSources {
             stages,
             stores: self.stores(closed.as_ref()),
             load: self.load.status(),
-            providers: self.providers.statuses(),
+            providers: self.transports.statuses(),
             jobs: self.scheduled.borrow().iter().map(|(name, status)| job_status(name, status)).collect(),
             hints,
         }

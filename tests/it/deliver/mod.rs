@@ -36,9 +36,9 @@ fn timeout_setting(hangs: bool) -> String {
 /// The outcome in one word, and its text.
 fn outcome_text(outcome: &Outcome) -> (&'static str, String) {
     match outcome {
-        Outcome::Sent { receipt } => ("sent", receipt.to_string()),
-        Outcome::Retry { reason, .. } => ("retry", reason.to_string()),
-        Outcome::Permanent { reason } => ("permanent", reason.to_string()),
-        Outcome::Unknown { reason } => ("unknown", reason.to_string()),
+        Outcome::Sent { receipt } => ("sent", receipt.clone()),
+        Outcome::Retry { reason, .. } => ("retry", reason.clone()),
+        Outcome::Permanent { reason } => ("permanent", reason.clone()),
+        Outcome::Unknown { reason } => ("unknown", reason.clone()),
     }
 }

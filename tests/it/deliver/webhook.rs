@@ -25,12 +25,12 @@ fn webhook(allow: &[&str], timeout: Duration) -> Webhook {
 #[tokio::test]
 async fn what_is_posted() {
     let server = Server::start();
-    let mut signed = fixture::message_to(&server.url());
+    let mut signed = fixture::message_to(server.url());
     signed.to.secret = Some("shared secret".to_owned());
     let webhook = webhook(&["127.0.0.0/8"], LONG_TIMEOUT);
     assert_eq!(webhook.send(&signed).await, Outcome::Sent { receipt: "202 Accepted".into() });
     assert_eq!(
-        webhook.send(&fixture::message_to(&server.url())).await,
+        webhook.send(&fixture::message_to(server.url())).await,
         Outcome::Sent { receipt: "202 Accepted".into() }
     );
     let requests = server.wait_for(2, LONG_TIMEOUT);
@@ -76,7 +76,7 @@ async fn what_an_answer_means() {
         server.reply_with(mode.clone());
         let timeout = if mode == Reply::Hang { SHORT_TIMEOUT } else { LONG_TIMEOUT };
         let webhook = webhook(&["127.0.0.1"], timeout);
-        let outcome = webhook.send(&fixture::message_to(&server.url())).await;
+        let outcome = webhook.send(&fixture::message_to(server.url())).await;
         let (word, said) = outcome_text(&outcome);
         assert_eq!(word, expected, "{mode:?}: {said}");
         if let Outcome::Retry { after: wish, .. } = outcome {
@@ -133,7 +133,7 @@ async fn private_addresses_are_refused_however_they_are_written() {
         "user:password@localhost",
     ] {
         let (word, said) =
-            outcome_text(&webhook.send(&fixture::message_to(&format!("http://{host}:{port}/"))).await);
+            outcome_text(&webhook.send(&fixture::message_to(format!("http://{host}:{port}/"))).await);
         assert_eq!(word, "permanent", "{host}: {said}");
         assert!(said.contains("to allow it, add \""), "{host}: {said}");
     }

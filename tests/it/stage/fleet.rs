@@ -79,13 +79,13 @@ impl Transport for FakeTransport {
     async fn send(&self, message: &Message) -> Outcome {
         let way = self.modes.lock().unwrap().get(&(self.process, self.channel)).copied().unwrap_or_default();
         if way == TransportMode::Broken {
-            return Outcome::Retry { after: None, reason: Arc::from("no route") };
+            return Outcome::Retry { after: None, reason: "no route".to_owned(), todo: None };
         }
         self.sent.lock().unwrap().push((self.process, self.channel, message.id.unwrap()));
         if way == TransportMode::Hangs {
             std::future::pending::<()>().await;
         }
-        Outcome::Sent { receipt: Arc::from("ok") }
+        Outcome::Sent { receipt: "ok".to_owned() }
     }
 }
 

@@ -128,7 +128,7 @@ async fn deliver(
     let outcome = match kind {
         0 => {
             say("refuses for now");
-            Outcome::Retry { after: None, reason: "too busy".into() }
+            Outcome::Retry { after: None, reason: "too busy".into(), todo: None }
         }
         1 => {
             say("rejects");

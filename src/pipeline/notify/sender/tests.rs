@@ -77,11 +77,11 @@ fn after(ms: u64, outcome: transport::Outcome) -> (Duration, transport::Outcome)
 }
 
 fn sent() -> transport::Outcome {
-    transport::Outcome::Sent { receipt: Arc::from("ok") }
+    transport::Outcome::Sent { receipt: "ok".to_owned() }
 }
 
 fn refused() -> transport::Outcome {
-    transport::Outcome::Retry { after: None, reason: Arc::from("connection refused") }
+    transport::Outcome::Retry { after: None, reason: "connection refused".to_owned(), todo: None }
 }
 
 fn object(n: u64) -> ObjectId {

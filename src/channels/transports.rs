@@ -1,0 +1,147 @@
+//! Connects the channels of a process, and says which of their providers work.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use pd_base::clock::SharedClock;
+use pd_domain::channel::Channel;
+use pd_pipeline::notify::transport::{Message, Transport};
+use pd_wire::status;
+
+use crate::answers::{Callbacks, Polled};
+use crate::driver::{Connection, Deps, Route, Setup};
+use crate::email::Email;
+use crate::gateway::Gateways;
+use crate::message_template::{MessageTemplate, Templated};
+use crate::preview::Preview;
+use crate::providers::Providers;
+use crate::{DRIVERS, Settings, console, driver_of, twilio};
+
+/// Why a channel cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("messages cannot be sent by {}: {reason}", channel.name())]
+pub struct Error {
+    channel: Channel,
+    reason: String,
+}
+
+/// The transports of a process.
+#[derive(Default)]
+pub struct Transports {
+    pub by_channel: BTreeMap<Channel, Arc<dyn Transport>>,
+    /// The one for e-mail, which has more uses.
+    pub email: Option<Arc<Email>>,
+    /// Of the channels that send by providers.
+    pub providers: BTreeMap<Channel, Arc<Providers>>,
+    /// Providers that pass on answers at `/answers/NAME`.
+    pub callbacks: Vec<Arc<dyn Callbacks>>,
+    /// Providers that can be asked for answers.
+    pub polled: Vec<Arc<dyn Polled>>,
+    templates: BTreeMap<Channel, MessageTemplate>,
+}
+
+impl Transports {
+    pub fn new(settings: &Settings, clock: &SharedClock) -> Result<Self, Error> {
+        let error = |channel| move |reason: String| Error { channel, reason };
+        let email = settings.email.as_ref().map(|email| Email::from_settings(email, Arc::clone(clock)));
+        let email = email.transpose().map_err(error(Channel::Email))?.map(Arc::new);
+        let mut all = Self { email: email.clone(), ..Self::default() };
+        let mut providers = Vec::new();
+        if let Some(twilio) = &settings.twilio {
+            let twilio = twilio::connect(twilio, clock).map_err(error(Channel::Sms))?;
+            providers.extend(twilio.providers);
+            all.callbacks.extend(twilio.callbacks);
+            all.polled.extend(twilio.polled);
+        }
+        let gateways = Gateways::new(&settings.gateways, clock).map_err(error(Channel::Gateway))?;
+        providers.extend(gateways.providers());
+        all.callbacks.extend(gateways.callbacks());
+        for (channel, file) in &settings.templates {
+            all.templates.insert(*channel, MessageTemplate::read(*channel, file).map_err(error(*channel))?);
+        }
+        let deps = Deps { settings, clock, email: email.as_ref(), providers: &providers };
+        for driver in &DRIVERS {
+            let connected = match (driver.setup, settings.configured.get(&driver.channel)) {
+                (Setup::Shared(connect), _) => connect(&deps),
+                (Setup::Section(_), Some(configured)) => configured.connect(&deps),
+                (Setup::Section(_), None) => continue,
+            };
+            all.add(driver.channel, connected.map_err(error(driver.channel))?, clock);
+        }
+        Ok(all)
+    }
+
+    fn add(&mut self, channel: Channel, connection: Connection, clock: &SharedClock) {
+        self.callbacks.extend(connection.callbacks);
+        self.polled.extend(connection.polled);
+        let mut transport: Arc<dyn Transport> = match connection.route {
+            Route::Direct(transport) => transport,
+            Route::Providers(list) if list.is_empty() => return,
+            Route::Providers(list) => {
+                let providers = Arc::new(Providers::new(list, Arc::clone(clock)));
+                self.providers.insert(channel, Arc::clone(&providers));
+                providers
+            }
+        };
+        if let Some(template) = self.templates.get(&channel).cloned() {
+            transport = Arc::new(Templated { template, transport });
+        }
+        self.by_channel.insert(channel, transport);
+    }
+
+    /// The channels by which messages can be sent. Without a terminal, the console is none of them.
+    pub fn usable(&self) -> BTreeSet<Channel> {
+        let is_usable = |channel: &Channel| *channel != Channel::Console || console::has_terminal();
+        self.by_channel.keys().copied().filter(is_usable).collect()
+    }
+
+    /// Those whose messages change with their incidents.
+    pub fn with_updates(&self) -> BTreeMap<Channel, Arc<dyn Transport>> {
+        self.by_channel.clone().into_iter().filter(|(channel, _)| channel.spec().updates).collect()
+    }
+
+    /// The telephone numbers and mail addresses that messages come from.
+    pub fn senders(&self) -> BTreeMap<Channel, Vec<String>> {
+        let senders = self.by_channel.iter().map(|(channel, transport)| (*channel, transport.senders()));
+        senders.filter(|(_, senders)| !senders.is_empty()).collect()
+    }
+
+    /// What a channel would send, whether it is configured or not.
+    pub fn preview(&self, channel: Channel, message: &Message) -> Preview {
+        let templated = self.templates.get(&channel).map(|template| template.apply(message));
+        (driver_of(channel).preview)(templated.as_ref().unwrap_or(message))
+    }
+
+    /// All providers that the configuration names, with their last known problem.
+    pub fn statuses(&self) -> Vec<status::Provider> {
+        let relays =
+            self.email.iter().flat_map(|email| email.relay_statuses()).map(|relay| status::Provider {
+                channel: Channel::Email.name().to_owned(),
+                name: relay.relay,
+                problem: relay.problem.as_ref().map(|problem| problem.reply.to_string()),
+                todo: relay.problem.and_then(|problem| problem.remedy).map(str::to_owned),
+            });
+        relays.chain(self.provider_statuses()).collect()
+    }
+
+    /// Each provider, and what an administrator has to change; `None`: nothing. Mail relays are reported by themselves.
+    pub fn blocked(&self) -> Vec<(String, Option<String>)> {
+        let blocked = |provider: status::Provider| {
+            let problem =
+                provider.problem.zip(provider.todo).map(|(problem, todo)| format!("{problem}; {todo}"));
+            (format!("{}/{}", provider.channel, provider.name), problem)
+        };
+        self.provider_statuses().map(blocked).collect()
+    }
+
+    fn provider_statuses(&self) -> impl Iterator<Item = status::Provider> {
+        self.providers.iter().flat_map(|(channel, providers)| {
+            providers.statuses().into_iter().map(|provider| status::Provider {
+                channel: channel.name().to_owned(),
+                name: provider.name,
+                problem: provider.problem.as_ref().map(|problem| problem.reply.to_string()),
+                todo: provider.problem.and_then(|problem| problem.todo).map(str::to_owned),
+            })
+        })
+    }
+}
