@@ -1,0 +1,126 @@
+//! Telegram's buttons, and what its answers mean.
+#![expect(clippy::unwrap_used, reason = "a test")]
+
+use std::sync::Arc;
+
+use pd_pipeline::notify::transport::MessageKind;
+use reqwest::header::HeaderMap;
+
+use super::*;
+use pd_base::time::Timestamp;
+use pd_domain::incident::ResolveReason;
+use pd_pipeline::notify::fixture;
+
+/// A message about so many incidents, whose common token has this length.
+fn message(incidents: u64, token: usize) -> Message {
+    let about = (1..=incidents).map(|number| fixture::about(number, "disk full")).collect();
+    Message { token: Some("x".repeat(token)), ..fixture::message_about(about) }
+}
+
+fn labels(message: &Message) -> Vec<String> {
+    let rows = post(message, 42)["reply_markup"]["inline_keyboard"].clone();
+    let buttons = rows.as_array().into_iter().flatten().flat_map(|row| row.as_array().unwrap().clone());
+    let check = |button: Value| {
+        let data = button["callback_data"].as_str().unwrap();
+        assert!((1..=64).contains(&data.len()), "{data}");
+        button["text"].as_str().unwrap().to_owned()
+    };
+    buttons.map(check).collect()
+}
+
+#[test]
+fn buttons_are_for_all_incidents_or_for_each() {
+    let all = ["Acknowledge", "Escalate", "Resolve", "Snooze 1 h"];
+    assert_eq!(labels(&message(1, 47)), all);
+    assert_eq!(labels(&message(3, 52)), all);
+    let each = labels(&message(50, 100));
+    assert_eq!((each.len(), each[1].as_str()), (INCIDENT_BUTTONS_MAX, "Acknowledge #2"));
+}
+
+#[test]
+fn buttons_go_when_they_change_nothing() {
+    let with = |status| {
+        let mut message = message(1, 47);
+        Arc::make_mut(&mut message.about_mut()[0].incident).status = status;
+        labels(&message)
+    };
+    assert_eq!(with(Status::Acknowledged), ["Resolve", "Snooze 1 h"]);
+    let resolved = Status::Resolved { at: Timestamp::EPOCH, reason: ResolveReason::Requested };
+    assert_eq!(with(resolved), Vec::<String>::new());
+}
+
+#[test]
+fn a_group_gets_no_way_to_answer() {
+    let body = post(&message(1, 47), -100_123);
+    assert_eq!(body["reply_markup"], Value::Null);
+    assert!(!body["text"].as_str().unwrap().contains("/a/"), "{body}");
+    assert!(post(&message(1, 47), 42)["text"].as_str().unwrap().contains("/a/"));
+}
+
+#[test]
+fn a_long_text_fits() {
+    let mut message = message(1, 47);
+    message.kind = MessageKind::Incidents(vec![fixture::about(7, &"💥".repeat(1000)); 50]);
+    let text = post(&message, 42)["text"].as_str().unwrap().to_owned();
+    assert!(text.len() <= 4_096 && text.contains("49 more"), "{text}");
+}
+
+#[test]
+fn answers_mean() {
+    for (status, body, expected) in [
+        (200, json!({"ok": true, "result": {"message_id": 5}}), "sent"),
+        (400, json!({"ok": false, "description": "Bad Request: chat not found"}), "refused"),
+        (403, json!({"ok": false, "description": "Forbidden: bot was blocked by the user"}), "refused"),
+        (401, json!({"ok": false, "description": "Unauthorized"}), "to change"),
+        (404, json!({"ok": false, "description": "Not Found"}), "to change"),
+        (429, json!({"ok": false, "parameters": {"retry_after": 7}}), "after 7"),
+        (403, Value::Null, "to change"),
+        (500, json!({"ok": false, "description": "Internal Server Error"}), "unknown"),
+        (502, Value::Null, "unknown"),
+    ] {
+        let answer = Answer {
+            status: StatusCode::from_u16(status).unwrap(),
+            retry_after: None,
+            headers: HeaderMap::new(),
+            body: body.to_string().into_bytes(),
+        };
+        let got = match outcome(&answer) {
+            Outcome::Sent { receipt } => {
+                assert_eq!(receipt, "5");
+                "sent".to_owned()
+            }
+            Outcome::Permanent { .. } => "refused".to_owned(),
+            Outcome::Retry { todo: Some(_), .. } => "to change".to_owned(),
+            Outcome::Retry { after, .. } => {
+                format!("after {}", after.unwrap_or_default().as_secs())
+            }
+            Outcome::Unknown { .. } => "unknown".to_owned(),
+        };
+        assert_eq!(got, expected, "{status} {body}");
+    }
+}
+
+#[test]
+fn only_the_owner_of_a_chat_answers() {
+    let pressed = |from: i64, data: &str| {
+        let message = json!({"message_id": 5, "chat": {"id": 42, "type": "private"}});
+        let query = json!({"id": "q1", "from": {"id": from}, "message": message, "data": data});
+        Update::read(&json!({"update_id": 1, "callback_query": query}))
+    };
+    let choice = Received::Choice {
+        id: "telegram:q1".to_owned(),
+        token: "abc".to_owned(),
+        choice: Choice::Acknowledge,
+    };
+    let foreign = Some(Update::Foreign { query: "q1".to_owned() });
+    assert_eq!(pressed(42, "acknowledge abc"), Some(Update::Answered(choice)));
+    assert_eq!(pressed(43, "acknowledge abc"), foreign);
+    assert_eq!(pressed(42, "other"), foreign);
+    let wrote = |chat: i64, text: &str| {
+        let message = json!({"message_id": 6, "from": {"id": 42}, "chat": {"id": chat}, "text": text});
+        Update::read(&json!({"update_id": 2, "message": message}))
+    };
+    assert_eq!(wrote(42, "/start"), Some(Update::Started { chat: 42 }));
+    assert!(matches!(wrote(42, "ack"), Some(Update::Answered(Received::Text { from, .. })) if from == "42"));
+    assert_eq!(wrote(-100, "ack"), None);
+}
