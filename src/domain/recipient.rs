@@ -73,7 +73,7 @@ mod tests {
     use crate::id::{IdKey, IncidentNumber};
     use crate::incidents::fact::{PublishedEvent, UserPaged};
     use crate::purpose::Purpose;
-    use crate::time::Timestamp;
+    use pd_base::time::Timestamp;
 
     #[test]
     fn the_contact_method_says_what_a_stored_id_identifies() {

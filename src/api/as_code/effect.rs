@@ -152,8 +152,8 @@ mod tests {
             let (user, times) = part.split_at(1);
             let (start, end) = times.split_once('-').unwrap();
             let at = |text: &str| Timestamp::from_millis(text.parse().unwrap());
-            let user = UserId::from(format!("PUSER0{}", user.to_uppercase()).parse().unwrap());
-            let by = OnCallSource::Layer(LayerId::from("PLAYER1".parse().unwrap()));
+            let user = format!("PUSER0{}", user.to_uppercase()).parse::<UserId>().unwrap();
+            let by = OnCallSource::Layer("PLAYER1".parse::<LayerId>().unwrap());
             let on_call = OnCall { user, by, instead_of: None, although_absent: false };
             Shift { span: Span { start: at(start), end: at(end) }, on_call }
         };

@@ -16,7 +16,7 @@ fn files_hold_the_kinds_that_are_exported() {
 
 fn said(file: Value) -> String {
     let (state, keyring) = (State::default(), Keyring::new([7; 32]));
-    let priorities = BTreeMap::from([("P1".to_owned(), PriorityId::from("P000001".parse().unwrap()))]);
+    let priorities = BTreeMap::from([("P1".to_owned(), "P000001".parse::<PriorityId>().unwrap())]);
     let cx = ConfigContext {
         state: &state,
         keyring: &keyring,

@@ -207,7 +207,7 @@ mod tests {
     #[test]
     fn whoever_finds_no_administrator_is_told_how_to_get_one() {
         let token = Token {
-            id: TokenId::from("PTOKEN1".parse().expect("an id")),
+            id: "PTOKEN1".parse::<TokenId>().expect("an id"),
             sha256: "".into(),
             user: None,
             scope: Scope::Read,
@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     fn a_window_ends_after_a_minute() {
-        let token = TokenId::from("PTOKEN1".parse().expect("an id"));
+        let token = "PTOKEN1".parse::<TokenId>().expect("an id");
         let limit = RateLimit::new(Some(2));
         let at = Duration::from_secs;
         let over = |now| limit.take(token, now).map(|usage| (usage.exceeded, usage.remaining));

@@ -159,7 +159,7 @@ mod tests {
             account: Some(Account {
                 id_key: IdKey::new([1, 2]),
                 founded_at: at(0),
-                fallback_user: UserId::from("PUSER12".parse().unwrap()),
+                fallback_user: "PUSER12".parse::<UserId>().unwrap(),
                 epoch: 0,
             }),
             incidents: incidents.iter().map(|incident| (incident.number, Arc::clone(incident))).collect(),

@@ -127,6 +127,7 @@ mod tests {
 
     #[test]
     fn the_rest_is_refused_with_its_cause() {
+        const WHICH: &str = "it does not say whether it is http or https";
         for (text, cause) in [
             ("", "it is empty"),
             ("file:///etc/passwd", "it begins with file, not http or https"),

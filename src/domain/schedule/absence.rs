@@ -67,7 +67,7 @@ mod tests {
     fn spans_are_joined_and_found() {
         let at = Timestamp::from_millis;
         let span = |start, end| Span { start: at(start), end: at(end) };
-        let user = UserId::from("PUSER01".parse().expect("an id"));
+        let user = "PUSER01".parse::<UserId>().expect("an id");
         let mut absences = Absences::default();
         absences.set(user, vec![span(50, 60), span(10, 20), span(20, 30), span(15, 18), span(5, 5)]);
         assert_eq!(absences.of(user), [span(10, 30), span(50, 60)]);

@@ -10,7 +10,7 @@ use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
 use pd_kit::memory::journal::{Fault, Op, OpKind};
 use pd_pipeline::ingest::{self, Admission, LatestState, Limits, Writer};
-use pd_pipeline::overload::{Pressure, StageProgress};
+use pd_pipeline::overload::{Pressure, SenderId, StageProgress};
 use pd_store::journal::{JournalName, Seq};
 
 use super::door::deps;
@@ -80,7 +80,7 @@ async fn load_for_two_minutes() -> QueueResult {
         .map(|n| {
             let (writer, admission, clock) = (writer.clone(), admission.clone(), Arc::clone(&clock));
             tokio::spawn(async move {
-                let sender = Some(RoutingKey::from_random([n; 16]));
+                let sender = Some(SenderId::Known(RoutingKey::from_random([n; 16])));
                 let (mut accepted, mut refused, mut last) = (0, 0, Seq::FIRST);
                 while clock.monotonic() < until {
                     let Some(place) = admission.enter(sender, 10) else {

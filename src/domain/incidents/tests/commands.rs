@@ -124,7 +124,7 @@ fn incidents_by_hand() {
         let new = NewIncident { title: title.into(), ..new.clone() };
         assert_rejected(&mut world, Operation::CreateIncident(Box::new(new)), says);
     }
-    let stranger = UserId::from("PZZZZZZ".parse().unwrap());
+    let stranger = "PZZZZZZ".parse::<UserId>().unwrap();
     let assigned = NewIncident { assignees: vec![stranger], ..new.clone() };
     assert_rejected(&mut world, Operation::CreateIncident(Box::new(assigned)), "no user with the id PZZZZZZ");
     let both = NewIncident { assignees: vec![world.user("bob")], policy: Some(world.policy), ..new.clone() };

@@ -124,7 +124,7 @@ fn a_global_rule_routes_and_the_target_decides_on() {
     };
     let route = |to| Actions { route: Some(to), ..Actions::default() };
     assert_rejected(&mut world, set(RuleScope::Service(db), route(db)), "only a global rule may route");
-    let gone = ServiceId::from("P0GONE0".parse().unwrap());
+    let gone = "P0GONE0".parse::<ServiceId>().unwrap();
     assert_rejected(&mut world, set(RuleScope::Global, route(gone)), "no service with the id P0GONE0");
     assert!(matches!(
         world.submit(None, set(RuleScope::Global, route(db))),

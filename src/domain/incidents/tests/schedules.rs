@@ -151,7 +151,7 @@ fn problem(spoil: impl Fn(&mut LayerFields)) -> String {
 
 #[test]
 fn a_layer_that_makes_no_sense_is_refused_and_the_field_named() {
-    let nobody = UserId::from("PNOBODY".parse().unwrap());
+    let nobody = "PNOBODY".parse::<UserId>().unwrap();
     let starts = |problem: &str, expected: &str| assert!(problem.starts_with(expected), "{problem}");
     starts(
         &problem(|it| it.users.clear()),
@@ -281,7 +281,7 @@ fn overrides_change_only_what_is_still_to_come() {
     says(new(at(8), at(10)), "override.end is in the past");
     says(new(at(12), at(12)), "override.end is not after its start");
     says(new(at(11), at(99_999_999)), "override.end must be between 1970 and 2200");
-    let nobody = UserId::from("PNOBODY".parse().unwrap());
+    let nobody = "PNOBODY".parse::<UserId>().unwrap();
     let strange = NewOverride { user: nobody, start: at(11), end: at(12) };
     says(Operation::CreateOverride { schedule, new: strange }, "override.user: no user with the id PNOBODY");
     // The past stays as it was: the override begins now.
@@ -327,7 +327,7 @@ fn what_is_in_use_is_not_deleted() {
     let rules = |rule| Box::new(PolicyChange { rules: Some(vec![rule]), ..PolicyChange::default() });
     let policy = world.policy;
     let change_policy = |rule| Operation::UpdatePolicy { id: policy, change: rules(rule) };
-    let missing = ScheduleId::from("PNOTHER".parse().unwrap());
+    let missing = "PNOTHER".parse::<ScheduleId>().unwrap();
     let verdict = world.submit(None, change_policy(target(Target::Schedule(missing))));
     let CommandResult::Rejected(rejection) = verdict else { panic!("a policy that points nowhere") };
     assert_eq!(rejection.to_string(), "level 1: no schedule with the id PNOTHER");

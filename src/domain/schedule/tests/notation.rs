@@ -44,7 +44,7 @@ pub(super) fn duration(text: &str) -> Duration {
 
 pub(super) fn schedule(zone: &str) -> Schedule {
     Schedule {
-        id: ScheduleId::from("PSCHED1".parse().unwrap()),
+        id: "PSCHED1".parse::<ScheduleId>().unwrap(),
         name: "primary".into(),
         description: None,
         time_zone: zone.into(),

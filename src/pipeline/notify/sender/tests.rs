@@ -14,7 +14,7 @@ use super::*;
 use crate::notify::transport::{self, Message};
 use pd_base::clock::{Clock, VirtualClock};
 use pd_base::ids::{Ids, SystemIds};
-use pd_domain::id::{ContactMethodId, IdKey, ObjectId};
+use pd_domain::id::{ContactMethodId, IdKey, ObjectId, UserId};
 use pd_domain::incident::{CancelReason, Incident, NotifyOutcome, PageId, Status};
 use pd_domain::incidents::fact::{Fact as Said, PageStep, UserPaged};
 use pd_domain::incidents::state::Account;
