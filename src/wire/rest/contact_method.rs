@@ -30,6 +30,7 @@ pub struct ContactMethod {
 
 /// Whether messages arrive there; additions of `pd`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct ContactHealth {
     /// `true`: its owner has not confirmed the code yet that was sent there.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
