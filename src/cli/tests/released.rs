@@ -16,7 +16,7 @@ use super::super::error::Exit;
 use super::shell_words;
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden");
-const RELEASES: [&str; 1] = ["15bf717"];
+const RELEASES: [&str; 2] = ["15bf717", "c7cfcbd"];
 
 /// The lines of one argument: `pd list --status STATUS`, `pd list --status=triggered`, `pd list -s STATUS`.
 fn argument(path: &str, arg: &Arg, into: &mut BTreeSet<String>) {
