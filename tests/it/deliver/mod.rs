@@ -23,9 +23,9 @@ fn clock() -> SharedClock {
     Arc::new(SystemClock::new())
 }
 
-/// A channel's timeout: short only where it is meant to be reached.
+/// A channel's timeout: short only where it is meant to be reached, else the longest that Slack's may be.
 fn timeout(hangs: bool) -> Duration {
-    Duration::from_secs(if hangs { 2 } else { 20 })
+    Duration::from_secs(if hangs { 2 } else { 8 })
 }
 
 /// The same as a line of configuration.
