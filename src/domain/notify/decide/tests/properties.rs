@@ -114,7 +114,8 @@ impl World {
         let page = |index: prop::sample::Index, pages: &[u64]| (!pages.is_empty()).then(|| *index.get(pages));
         Some(match op {
             Op::Page { user, steps, spare, why } => {
-                let n = user * 1_000 + self.pages.len() as u64;
+                // Incidents are numbered from 1.
+                let n = user * 1_000 + self.pages.len() as u64 + 1;
                 self.pages.push(n);
                 let mut paged = paged(n, self.now, &steps, &spare);
                 paged.page = PageId::new(self.epoch, n);
