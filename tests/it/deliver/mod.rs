@@ -28,9 +28,9 @@ fn timeout(hangs: bool) -> Duration {
     Duration::from_secs(if hangs { 2 } else { 8 })
 }
 
-/// The same as a line of configuration, but at most what all channels accept: Slack takes no more than 8 s.
+/// The same as a line of configuration.
 fn timeout_setting(hangs: bool) -> String {
-    format!("timeout = \"{}s\"\n", timeout(hangs).as_secs().min(8))
+    format!("timeout = \"{}s\"\n", timeout(hangs).as_secs())
 }
 
 /// The outcome in one word, and its text.
