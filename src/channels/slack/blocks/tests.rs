@@ -6,7 +6,6 @@ use std::sync::Arc;
 use super::*;
 use pd_domain::incident::StoredEvent;
 use pd_pipeline::notify::fixture;
-use pd_pipeline::notify::transport::MessageKind;
 
 fn with_event(mut message: Message, event: &Value) -> Message {
     let about = &mut message.about_mut()[0];
@@ -91,12 +90,12 @@ fn a_message_is_never_more_than_slack_accepts() {
         "payload": {"custom_details": {"short": vec!["a & b"; 2_000].join("\n"), "long": lines}},
     });
     for count in [0, 1, 9, 200] {
-        let mut page = fixture::message();
+        let about = (1..=count).map(|n| fixture::about(n, &long)).collect();
+        let mut page = match count {
+            0 => fixture::test_message(None),
+            _ => with_event(fixture::message_about(about), &event),
+        };
         page.may_repeat = true;
-        page.kind = MessageKind::Incidents((1..=count).map(|n| fixture::about(n, &long)).collect());
-        if count > 0 {
-            page = with_event(page, &event);
-        }
         let sent = message(&page, true);
         let blocks = sent["blocks"].as_array().unwrap();
         assert!((1..=50).contains(&blocks.len()), "{count}: {}", blocks.len());
