@@ -220,7 +220,7 @@ fn the_examples_of_gateways_are_valid() {
 }
 
 #[test]
-fn the_architecture_is_short_and_shows_every_module() {
+fn the_architecture_is_short_and_shows_every_crate() {
     let text = read("ARCHITECTURE.md");
     assert!(text.lines().count() < 320, "ARCHITECTURE.md has {} lines", text.lines().count());
     for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap() {
