@@ -36,7 +36,7 @@ use std::fmt::Display;
 
 use object::Section;
 
-pub use effect::{Effects, effects};
+pub use effect::effects;
 pub use event_rule::replaced_fields;
 pub use forward::requested_forward;
 pub use heartbeat::cron_of;

@@ -37,11 +37,6 @@ impl AddressError {
         }
         Self { text: shown, kind, why: why.to_owned(), cure: cure.into() }
     }
-
-    /// The message without what to do: `` `ann` is not an e-mail address: it has no @ ``.
-    pub fn without_hint(&self) -> String {
-        format!("`{}` is not {}: {}", self.text, self.kind, self.why)
-    }
 }
 
 impl From<AddressError> for String {

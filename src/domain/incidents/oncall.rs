@@ -147,6 +147,7 @@ impl ShiftCache {
     }
 
     /// How often a schedule was rendered.
+    #[cfg(test)]
     pub fn renders(&self) -> usize {
         self.renders
     }

@@ -120,16 +120,6 @@ impl Store {
         self.caller.writes.lock().percentile(99)
     }
 
-    /// Median of the last writes; zero before the first.
-    pub fn write_p50(&self) -> Duration {
-        self.caller.writes.lock().percentile(50)
-    }
-
-    /// p99 of the last reads; zero before the first.
-    pub fn read_p99(&self) -> Duration {
-        self.caller.reads.lock().percentile(99)
-    }
-
     /// Makes retries and hedges free from now on, to see what the budget is for.
     pub fn lift_budget(&self) {
         self.caller.budget.lift();
