@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures_util::future::LocalBoxFuture;
 use pd_base::clock::{SharedClock, SystemClock};
 use pd_base::config::BaseDirs;
 use pd_base::encoding;
@@ -49,13 +50,7 @@ impl Session {
         &mut self,
         work: impl AsyncFnOnce(&mut Self) -> anyhow::Result<Exit>,
     ) -> anyhow::Result<Exit> {
-        self.run_async(async |session| {
-            tokio::select! {
-                biased;
-                _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
-                done = work(session) => done,
-            }
-        })
+        block_on(Box::pin(until_ctrl_c(Box::pin(work(self)))))
     }
 
     /// Runs a command's function; Ctrl-C ends it.
@@ -79,9 +74,7 @@ impl Session {
         &mut self,
         work: impl AsyncFnOnce(&mut Self) -> anyhow::Result<Exit>,
     ) -> anyhow::Result<Exit> {
-        let runtime =
-            tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?;
-        runtime.block_on(work(self))
+        block_on(Box::pin(work(self)))
     }
 
     /// Prints the error and returns its exit code.
@@ -392,4 +385,19 @@ pub(super) fn incident_names(given: Vec<String>) -> anyhow::Result<Vec<String>> 
         anyhow::bail!(CliError::usage("no incident is named", "give numbers, ids or dedup keys"));
     }
     Ok(names)
+}
+
+/// A command at work. Boxed, so that the program has the runtime's code once and not for each command.
+type Work<'s> = LocalBoxFuture<'s, anyhow::Result<Exit>>;
+
+fn block_on(work: Work<'_>) -> anyhow::Result<Exit> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start")?.block_on(work)
+}
+
+async fn until_ctrl_c(work: Work<'_>) -> anyhow::Result<Exit> {
+    tokio::select! {
+        biased;
+        _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
+        done = work => done,
+    }
 }
