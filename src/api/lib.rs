@@ -4,8 +4,10 @@
 //! [`deps::Commands`] and is answered from the state that includes its result. [`normalize_paths`] wraps the router of
 //! the whole process.
 //!
-//! Reading order: [`deps`], [`routes`], `context`, `auth`, `query`, `body`, `resource`, then a file per resource; `view`
-//! converts objects, `timeline_text` writes sentences, `stream` sends changes.
+//! It knows no sockets and no database, and has no rules of its own: it asks `domain`.
+//!
+//! Reading order: [`deps`], [`routes`], `rest`, then the resources, grouped as `pd --help` groups commands; `view`
+//! converts objects, `stream` sends changes.
 
 pub mod answers;
 pub mod as_code;

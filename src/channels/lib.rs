@@ -1,9 +1,10 @@
-//! The channels that deliver messages: a file or directory each, with its settings, how it checks addresses, and how it
-//! sends. `Channel` in `domain/channel.rs` lists them.
+//! The channels that deliver messages, and forwarding. Each channel has a file or directory, and a line in `DRIVERS`.
 //!
-//! All implement [`Transport`]: one attempt, with a result in bounded time. Only if the provider may have accepted a
-//! message without our knowing is the [`Outcome`](pd_pipeline::notify::transport::Outcome) `Unknown`; if it certainly did not,
-//! it is `Retry` or `Permanent`.
+//! A channel implements [`Transport`](pd_pipeline::notify::transport::Transport): one attempt, with a result in bounded
+//! time. Only if the provider may have accepted a message without our knowing is the outcome `Unknown`; if it certainly
+//! did not, it is `Retry` or `Permanent`.
+//!
+//! It knows no store and no REST, and does not decide who gets a message, or when it is tried again.
 
 pub mod answers;
 mod buttons;

@@ -1,6 +1,7 @@
-//! The command line: one file per command, on top of [`pd_client`].
+//! The command line: one file per command, grouped as in `pd --help`.
 //!
-//! `error` maps every error to its message, hint and exit code; `output` is the only place that writes.
+//! It knows a server only through `client`, except in the commands that run or repair one. `error` maps every error to
+//! its message, hint and exit code; `output` is the only place that writes.
 
 mod child;
 mod client;

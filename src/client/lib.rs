@@ -1,11 +1,12 @@
 //! The client of the REST API, and what it does while the server is unreachable.
 //!
+//! It knows the server only by the types of `wire`, and prints nothing.
+//!
 //! - [`contexts`]: the user's servers, with their tokens.
 //! - [`Client`]: requests, with timeouts, bounded retries and typed errors.
 //! - [`Typed`]: what a response says, as a type of `wire` and as JSON.
 //! - [`events`], [`incidents`]: the most frequent requests.
 //! - [`names`]: finds resources by name.
-//! - [`pagerduty`], [`opsgenie`], [`grafana_oncall`]: read and translate an account; [`import`] has what they share.
 //! - [`stream`]: live changes.
 //! - [`times`]: times in the server's texts.
 //! - [`token`]: reads tokens.

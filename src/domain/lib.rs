@@ -1,11 +1,9 @@
-//! Types, facts and rules. Everything here is pure and synchronous: `now` is a parameter, there is no I/O, no clock and
-//! no randomness, and nothing outside `domain` is used.
+//! Types, facts and rules: whatever decides who is paged. It is pure and synchronous: `now` is a parameter, and it knows no
+//! I/O, no clock, no randomness, no store and no form of the API.
 //!
-//! Reading order: [`time`] and [`id`]; the types ([`event`], [`user`] with [`channel`], [`service`] with
-//! [`support_hours`], [`policy`], [`schedule`], [`incident`] with [`incident_event`], [`responder`], [`purpose`] and
-//! [`action`], [`expression`] and [`rule`], [`maintenance`], [`heartbeat`], [`team`], [`subscriber`] with [`webhook`],
-//! [`access`] and [`privacy`], [`audit`]); commands ([`command`], and [`desired`] for configuration as files hold it);
-//! the two state machines, [`incidents`] and [`notify`]; and [`analysis`], which uses both.
+//! Reading order: [`id`]; the types ([`event`], [`user`] with [`channel`], [`service`], [`policy`], [`schedule`],
+//! [`incident`], [`rule`]); commands ([`command`], and [`desired`] for configuration as files hold it); the two state
+//! machines, [`incidents`] and [`notify`]; and [`analysis`], which uses both.
 
 pub mod access;
 pub mod action;

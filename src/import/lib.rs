@@ -1,4 +1,7 @@
-//! What imports from all sources share: their result, how it is put together, its proof, and its form for Terraform.
+//! Reads an account of PagerDuty, Opsgenie or Grafana OnCall, and translates it into a configuration for `pd apply`.
+//! All sources use one builder; `proof` compares who is on call, and `terraform` writes the result for Terraform.
+//!
+//! It knows no server's state, changes nothing, and prints nothing.
 
 pub(crate) mod builder;
 pub mod grafana_oncall;

@@ -1,7 +1,10 @@
-//! Translates what senders send into events. Pure: a file for each sender, from its body to a [`Translation`].
+//! Translates what senders send into events: a pure file for each sender, from its body to a `Translation`. [`inbound`]
+//! has their endpoints.
 //!
 //! An alarm is never refused over a detail, so a body that is not what its integration expects is read like that of any
 //! webhook.
+//!
+//! It knows no store and no REST, and does not decide what becomes of an event.
 
 mod alertmanager;
 pub mod cloudwatch;

@@ -1,4 +1,7 @@
-//! Builds the components of a server, runs them, and shuts them down.
+//! Builds the components of a server, runs them, and shuts them down; [`offline`] works on the data of one that does not
+//! run.
+//!
+//! It alone chooses databases and opens sockets. It decides nothing about incidents, and knows no command line.
 
 mod adapters;
 mod background;

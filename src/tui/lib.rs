@@ -1,10 +1,10 @@
-//! The terminal UI: shows open incidents live, and acts on them.
+//! The terminal UI: shows open incidents live, and acts on them. It knows the server only through `client`, and no
+//! command line.
 //!
-//! - [`model`]: everything that is shown. [`message`]: its input, and the commands that it returns.
-//! - [`update`]: computes the next model; pure. [`view`]: draws the model; pure.
-//! - [`keys`], [`theme`]: the table of keys, and styles by role.
-//! - `run`: the only part that waits, with `feed` (the stream of changes), `work` (requests), `terminal` and `story`
-//!   (the story of `pd demo`).
+//! - `model`: everything that is shown. `message`: its input, and the commands that it returns.
+//! - `update`: computes the next model; pure. `view`: draws the model; pure.
+//! - `keys`, `theme`: the table of keys, and styles by role.
+//! - `run`: the only part that waits, with `change_stream`, `requests`, `terminal` and `story` (that of `pd demo`).
 
 pub mod ansi;
 mod change_stream;

@@ -1,4 +1,6 @@
-//! Data types of the HTTP API: events, REST and status. No I/O, and no imports from other modules than `kind` and `fields`.
+//! Data types of the HTTP API, as the server writes them and its clients read them.
+//!
+//! It knows no rules and no I/O, so that a change of the domain cannot change the API unnoticed.
 
 pub mod configuration;
 pub mod event;
