@@ -10,7 +10,7 @@
 //! converts objects, `stream` sends changes.
 
 pub mod answers;
-pub mod as_code;
+mod as_code;
 mod calendars;
 mod compat;
 pub mod configuration;

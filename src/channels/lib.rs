@@ -23,7 +23,7 @@ pub mod ntfy;
 mod poll_pause;
 pub mod preview;
 mod provider_client;
-pub mod providers;
+mod providers;
 mod pushover;
 pub mod receivers;
 mod settings;

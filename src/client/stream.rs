@@ -16,7 +16,7 @@ use super::error::Error;
 use super::http::{Client, Connection};
 
 /// The server sends something every ten seconds, so a connection that is silent for this long is broken.
-pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Event {

@@ -9,7 +9,7 @@ use super::token::{Scope, Token};
 use super::user::{Role, User};
 
 /// A token that expires sooner cannot replace an administrator's last one: it could expire during a holiday.
-pub const ADMIN_TOKEN_LIFETIME_MIN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+pub(crate) const ADMIN_TOKEN_LIFETIME_MIN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// Access level; each includes those before it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -14,9 +14,9 @@ use super::command::Actor;
 use super::id::ObjectId;
 
 pub const CHANGES_MAX: usize = 5_000;
-pub const RETENTION: Duration = Duration::from_secs(400 * 24 * 60 * 60);
+pub(crate) const RETENTION: Duration = Duration::from_secs(400 * 24 * 60 * 60);
 /// Longer values are cut.
-pub const VALUE_CHARS_MAX: usize = 400;
+pub(crate) const VALUE_CHARS_MAX: usize = 400;
 
 /// One change of one object.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ use super::incidents::state::State;
 use super::service::RoutingKey;
 
 /// Number of change events that a service keeps.
-pub const CHANGE_EVENTS_MAX: usize = 100;
+pub(crate) const CHANGE_EVENTS_MAX: usize = 100;
 /// An incident shows so many changes, of so long before it.
 const RELATED_MAX: usize = 3;
 const RELATED_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);

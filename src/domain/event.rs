@@ -152,7 +152,7 @@ pub struct EventExcerpt {
 
 /// PagerDuty's own limit.
 pub const SUMMARY_CHARS_MAX: usize = 1024;
-pub const SOURCE_CHARS_MAX: usize = 512;
+pub(crate) const SOURCE_CHARS_MAX: usize = 512;
 /// Limit of `component`, `group` and `class`.
 pub const NAME_CHARS_MAX: usize = 255;
 

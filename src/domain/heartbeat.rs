@@ -92,7 +92,7 @@ impl Heartbeat {
 
     /// When the ping after one at `at` is overdue. It includes an offset that depends on the id, so that heartbeats
     /// which stop at the same time do not all open incidents at once.
-    pub fn due_after(&self, at: Timestamp) -> Timestamp {
+    pub(crate) fn due_after(&self, at: Timestamp) -> Timestamp {
         let expected = match &self.cron {
             Some(cron) => cron.next_after(at.plus(EARLY_MAX)).unwrap_or(super::schedule::TIME_MAX),
             None => at.plus(self.period),

@@ -17,7 +17,7 @@ use super::incidents::state::State;
 use super::incidents::table::{Object, Table};
 
 /// Limit for weekly windows, so that two occurrences never overlap.
-pub const WEEKLY_DURATION_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+pub(crate) const WEEKLY_DURATION_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Incidents that open in a window are held until its end, and page then if they still fire.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

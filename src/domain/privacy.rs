@@ -47,7 +47,7 @@ pub fn is_visible(what: PrivateData, access: Access, relation: Relation) -> bool
 }
 
 /// How the address of a contact method is protected; `None`: it is public.
-pub fn contact_privacy(user: &User, method: &ContactMethod) -> Option<PrivateData> {
+pub(crate) fn contact_privacy(user: &User, method: &ContactMethod) -> Option<PrivateData> {
     // Everybody sees a user's main e-mail address.
     method.channel.spec().privacy.filter(|_| method.address.fingerprint != user.email.fingerprint)
 }

@@ -78,7 +78,7 @@ impl Purpose {
     }
 
     /// Whether it is for people, rather than for an object that subscribes to events.
-    pub fn is_for_user(self) -> bool {
+    pub(crate) fn is_for_user(self) -> bool {
         !matches!(self, Self::Event(_) | Self::Ping)
     }
 

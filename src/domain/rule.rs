@@ -19,7 +19,7 @@ use super::expression::{Condition, Template};
 use super::id::{PriorityId, ServiceId};
 
 /// Maximum length of a list.
-pub const RULES_MAX: usize = 200;
+pub(crate) const RULES_MAX: usize = 200;
 pub const NAME_CHARS_MAX: usize = 100;
 pub const PAUSE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 

@@ -108,7 +108,7 @@ impl Service {
     }
 
     /// The next change for an incident that has this urgency at `now`.
-    pub fn next_urgency_change(&self, urgency: Urgency, now: Timestamp) -> Option<UrgencyChange> {
+    pub(crate) fn next_urgency_change(&self, urgency: Urgency, now: Timestamp) -> Option<UrgencyChange> {
         support_hours::next_change(self.support_hours.as_ref()?, &self.scheduled_actions, urgency, now)
     }
 
@@ -132,7 +132,7 @@ pub enum UrgencyRule {
 
 impl UrgencyRule {
     /// Whether the urgency depends on the severity, at least at some hours.
-    pub fn follows_severity(self) -> bool {
+    pub(crate) fn follows_severity(self) -> bool {
         match self {
             Self::Constant(_) => false,
             Self::SeverityBased => true,

@@ -9,7 +9,7 @@ use super::id::{ScheduleId, UserId};
 use super::schedule::Span;
 
 /// How long before a handoff a message may be sent.
-pub const ADVANCE_MAX: Duration = Duration::from_secs(48 * 3600);
+pub(crate) const ADVANCE_MAX: Duration = Duration::from_secs(48 * 3600);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct ShiftNotice {

@@ -50,7 +50,7 @@ const DAYS: i64 = 9;
 
 impl SupportHours {
     /// Whether the time zone is known.
-    pub fn zone_exists(&self) -> bool {
+    pub(crate) fn zone_exists(&self) -> bool {
         self.zone().is_some()
     }
 
@@ -97,7 +97,7 @@ fn instant(zone: &Zone, date: Date, seconds: u32) -> Option<Timestamp> {
 }
 
 /// The first change after `now` that would change `urgency`.
-pub fn next_change(
+pub(crate) fn next_change(
     hours: &SupportHours,
     actions: &[ScheduledAction],
     urgency: Urgency,

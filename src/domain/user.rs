@@ -75,7 +75,11 @@ impl Object for User {
 }
 
 impl User {
-    pub fn rules_for(&self, on: Occasion, urgency: Urgency) -> impl Iterator<Item = &NotificationRule> {
+    pub(crate) fn rules_for(
+        &self,
+        on: Occasion,
+        urgency: Urgency,
+    ) -> impl Iterator<Item = &NotificationRule> {
         self.notification_rules.iter().filter(move |rule| rule.on == on && rule.urgency == urgency)
     }
 
@@ -146,13 +150,13 @@ pub struct ContactHealth {
 
 impl ContactHealth {
     /// Of a new address, in the format of a state.
-    pub fn of_new(channel: Channel, format: u16) -> Self {
+    pub(crate) fn of_new(channel: Channel, format: u16) -> Self {
         Self { unverified: format >= CONTACT_HEALTH_FORMAT && channel.spec().needs_code, ..Self::default() }
     }
 }
 
 /// The first format that has it.
-pub const CONTACT_HEALTH_FORMAT: u16 = 4;
+pub(crate) const CONTACT_HEALTH_FORMAT: u16 = 4;
 
 /// "When an incident of this urgency is assigned to me, use this contact method after that delay." Other
 /// occasions only inform.

@@ -241,7 +241,7 @@ pub struct Reporter {
 }
 
 impl Reporter {
-    pub fn modify(&self, change: impl FnOnce(&mut Status)) {
+    pub(crate) fn modify(&self, change: impl FnOnce(&mut Status)) {
         self.statuses.send_modify(|all| change(all.entry(self.name).or_default()));
     }
 }
@@ -260,7 +260,7 @@ pub struct Pace {
 
 impl Pace {
     /// Maximum number of concurrent steps of a job: 1, unless the controls are off.
-    pub fn concurrency(&self) -> usize {
+    pub(crate) fn concurrency(&self) -> usize {
         self.settings.concurrency
     }
 

@@ -19,12 +19,12 @@ static AMAZON: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Whether it claims to come from SNS.
-pub fn is_sns(body: &Value) -> bool {
+pub(crate) fn is_sns(body: &Value) -> bool {
     body["TopicArn"].is_string() && body["Type"].is_string()
 }
 
 /// The URL, if it is one of SNS itself.
-pub fn amazon_url(given: &Value) -> Option<Url> {
+pub(crate) fn amazon_url(given: &Value) -> Option<Url> {
     let url = Url::parse(given.as_str()?).ok()?;
     let is_plain = url.scheme() == "https"
         && url.port().is_none()
@@ -34,7 +34,7 @@ pub fn amazon_url(given: &Value) -> Option<Url> {
 }
 
 /// Whether the owner of this public key has signed the message.
-pub fn is_signed(body: &Value, public_key: &[u8]) -> bool {
+pub(crate) fn is_signed(body: &Value, public_key: &[u8]) -> bool {
     let names: &[&str] = if body["Type"] == "Notification" {
         &["Message", "MessageId", "Subject", "Timestamp", "TopicArn", "Type"]
     } else {

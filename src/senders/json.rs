@@ -9,7 +9,7 @@ use url::form_urlencoded;
 const FIELDS_MAX: usize = 1_000;
 
 /// JSON, a form, a form with JSON in one field, or else a text as `message`.
-pub fn parse_any(body: &[u8], charset: Option<&str>) -> Value {
+pub(crate) fn parse_any(body: &[u8], charset: Option<&str>) -> Value {
     let structured =
         |body: &[u8]| lenient::parse(body, charset).ok().filter(|it| it.is_object() || it.is_array());
     if let Some(value) = structured(body) {
@@ -27,12 +27,12 @@ pub fn parse_any(body: &[u8], charset: Option<&str>) -> Value {
     field.and_then(|(field, _)| structured(field.as_bytes())).unwrap_or_else(|| json!({"message": whole}))
 }
 
-pub fn form(body: &[u8]) -> Value {
+pub(crate) fn form(body: &[u8]) -> Value {
     form_urlencoded::parse(body).take(FIELDS_MAX).collect()
 }
 
 /// Texts, numbers and truth values, trimmed; empty for anything else.
-pub fn text(value: &Value) -> String {
+pub(crate) fn text(value: &Value) -> String {
     match value {
         Value::String(text) => text.trim().to_owned(),
         Value::Number(_) | Value::Bool(_) => value.to_string(),
@@ -41,12 +41,12 @@ pub fn text(value: &Value) -> String {
 }
 
 /// The first that is not empty.
-pub fn first_text<'a>(values: impl IntoIterator<Item = &'a Value>) -> String {
+pub(crate) fn first_text<'a>(values: impl IntoIterator<Item = &'a Value>) -> String {
     values.into_iter().map(text).find(|it| !it.is_empty()).unwrap_or_default()
 }
 
 /// The items of a list; a single value counts as a list of one.
-pub fn items(value: &Value) -> &[Value] {
+pub(crate) fn items(value: &Value) -> &[Value] {
     match value {
         Value::Array(items) => items,
         Value::Null => &[],

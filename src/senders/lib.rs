@@ -7,7 +7,7 @@
 //! It knows no store and no REST, and does not decide what becomes of an event.
 
 mod alertmanager;
-pub mod cloudwatch;
+mod cloudwatch;
 mod datadog;
 mod event;
 mod generic;
@@ -16,13 +16,13 @@ mod grafana;
 mod grafana_oncall;
 pub mod inbound;
 pub mod instructions;
-pub mod json;
+mod json;
 pub mod mail;
-pub mod opsgenie;
-pub mod pagerduty;
+mod opsgenie;
+mod pagerduty;
 mod preview;
 mod sentry;
-pub mod signature;
+mod signature;
 #[cfg(test)]
 pub(crate) mod tests;
 mod uptime_kuma;

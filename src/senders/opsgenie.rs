@@ -8,7 +8,7 @@ use super::NewEvent;
 use super::json::{first_text, items, text};
 
 /// P3 is the default, so it must page also where the urgency follows the severity.
-pub const PRIORITIES: [(&str, Severity); 5] = [
+pub(crate) const PRIORITIES: [(&str, Severity); 5] = [
     ("P1", Severity::Critical),
     ("P2", Severity::Error),
     ("P3", Severity::Error),
@@ -16,11 +16,11 @@ pub const PRIORITIES: [(&str, Severity); 5] = [
     ("P5", Severity::Info),
 ];
 /// Fields of an alert that are kept among its custom details, beside its own details.
-pub const OWN_FIELDS: [&str; 5] = ["description", "tags", "actions", "alias", "priority"];
+pub(crate) const OWN_FIELDS: [&str; 5] = ["description", "tags", "actions", "alias", "priority"];
 /// Put before the name of a detail that is one of these.
-pub const DETAIL_PREFIX: &str = "details.";
+pub(crate) const DETAIL_PREFIX: &str = "details.";
 
-pub fn alert(body: &Value) -> NewEvent {
+pub(crate) fn alert(body: &Value) -> NewEvent {
     let (alias, priority) = (text(&body["alias"]), text(&body["priority"]));
     let too_long = if *lenient::dedup_key(&alias).as_str() == *alias { "" } else { &alias };
     let own: [Value; 5] = [
@@ -45,16 +45,16 @@ pub fn alert(body: &Value) -> NewEvent {
     }
 }
 
-pub fn details(body: &Value) -> impl Iterator<Item = (String, Value)> {
+pub(crate) fn details(body: &Value) -> impl Iterator<Item = (String, Value)> {
     body["details"].as_object().into_iter().flatten().map(|(name, value)| (detail_name(name), value.clone()))
 }
 
-pub fn detail_name(name: &str) -> String {
+pub(crate) fn detail_name(name: &str) -> String {
     if OWN_FIELDS.contains(&name) { format!("{DETAIL_PREFIX}{name}") } else { name.to_owned() }
 }
 
 /// Of a list, or of a text with commas; without empty ones.
-pub fn words(given: &Value) -> Vec<String> {
+pub(crate) fn words(given: &Value) -> Vec<String> {
     const WORDS_MAX: usize = 1_000;
     let all: Vec<String> = match given.as_str() {
         Some(text) => text.split(',').take(WORDS_MAX).map(|it| it.trim().to_owned()).collect(),

@@ -17,7 +17,7 @@ const CHANGE_LINKS_MAX: usize = 3;
 const URL_BYTES_MAX: usize = 1_000;
 
 /// An event of version 1 as one of version 2. What that version cannot say is filled in, and is no assumption.
-pub fn from_v1(old: &Value) -> Value {
+pub(crate) fn from_v1(old: &Value) -> Value {
     let details = &old["details"];
     let contexts = |kind: &str| {
         let found: Vec<_> = items(&old["contexts"]).iter().filter(|it| it["type"] == kind).collect();
@@ -41,7 +41,7 @@ pub fn from_v1(old: &Value) -> Value {
 }
 
 /// A notification of Nagios or Icinga, from its macros; `None` for those about flapping and downtimes.
-pub fn nagios(form: &Value) -> Option<NewEvent> {
+pub(crate) fn nagios(form: &Value) -> Option<NewEvent> {
     let field = |name: &str| text(&form[name]);
     let kind = field("NOTIFICATIONTYPE").to_uppercase();
     if kind.starts_with("FLAPPING") || kind.starts_with("DOWNTIME") {
@@ -72,7 +72,7 @@ pub fn nagios(form: &Value) -> Option<NewEvent> {
 }
 
 /// `None`: it has no summary.
-pub fn change(event: &Value) -> Option<ChangeReport> {
+pub(crate) fn change(event: &Value) -> Option<ChangeReport> {
     let payload = &event["payload"];
     let line = |value: &Value, max| Some(ellipsis(&one_line(&text(value)), max)).filter(|it| !it.is_empty());
     let link = |it: &Value| {

@@ -14,7 +14,12 @@ const AGE_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// # Errors
 /// Why the request does not prove its origin.
-pub fn check(secret: &[u8], headers: &HeaderMap, body: &[u8], now: Timestamp) -> Result<(), &'static str> {
+pub(crate) fn check(
+    secret: &[u8],
+    headers: &HeaderMap,
+    body: &[u8],
+    now: Timestamp,
+) -> Result<(), &'static str> {
     let header = |name: &str| headers.get(name)?.to_str().ok().map(str::trim);
     let given =
         HEADERS.into_iter().find_map(header).ok_or("it is not signed: enter the secret in the sender")?;

@@ -12,7 +12,7 @@ use url::Url;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const DEFAULT_PORT: u16 = 7433;
-pub const DEFAULT_CONNECTIONS: u64 = 20_000;
+pub(crate) const DEFAULT_CONNECTIONS: u64 = 20_000;
 
 /// [`Config::default`] is that of an empty file.
 #[derive(Clone, Debug)]

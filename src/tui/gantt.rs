@@ -27,9 +27,10 @@ pub struct Signs {
 
 pub const ICONS: Signs =
     Signs { begins: "│", bar: "─", mine: "━", instead: "═", nobody: "·", now: "┃" };
-pub const LETTERS: Signs = Signs { begins: "|", bar: "-", mine: "#", instead: "=", nobody: ".", now: ":" };
+pub(crate) const LETTERS: Signs =
+    Signs { begins: "|", bar: "-", mine: "#", instead: "=", nobody: ".", now: ":" };
 /// Where somebody should be on call.
-pub const GAP: &str = "!";
+pub(crate) const GAP: &str = "!";
 
 type UserSign<'a> = Box<dyn Fn(&Reference) -> (&'static str, Style) + 'a>;
 
@@ -170,7 +171,7 @@ impl Chart<'_> {
 }
 
 /// The moment at which clocks in a zone show a local time.
-pub fn instant(zone: &TimeZone, local: DateTime) -> Option<Timestamp> {
+pub(crate) fn instant(zone: &TimeZone, local: DateTime) -> Option<Timestamp> {
     let at = zone.to_ambiguous_timestamp(local).compatible().ok()?;
     Some(Timestamp::from_millis(at.as_millisecond()))
 }

@@ -93,7 +93,7 @@ impl Group {
 
 /// The keys of an action, and its texts.
 #[derive(Clone, Copy, Debug)]
-pub struct KeyBinding {
+pub(crate) struct KeyBinding {
     pub group: Group,
     /// The keys, unless the configuration has others; with spaces between them.
     pub keys: &'static str,
@@ -110,7 +110,7 @@ impl Action {
         self.into()
     }
 
-    pub const fn binding(self) -> KeyBinding {
+    pub(crate) const fn binding(self) -> KeyBinding {
         use Group::{Act, Move, Program, Screen, Select, View};
         let (group, keys, short, help) = match self {
             Self::Acknowledge => (Act, "a", "ack", "acknowledge"),

@@ -16,7 +16,7 @@ pub mod message;
 pub mod model;
 mod requests;
 mod run;
-pub mod screen_keys;
+mod screen_keys;
 mod story;
 mod terminal;
 #[cfg(any(test, feature = "testing"))]

@@ -5,7 +5,7 @@ use super::model::Screen;
 
 /// Keys with their own meaning on a screen.
 #[derive(Debug)]
-pub struct ScreenKey {
+pub(crate) struct ScreenKey {
     pub screen: Screen,
     pub actions: &'static [Action],
     /// Label in the footer.
@@ -23,7 +23,7 @@ const fn on(
 }
 
 /// All of them, in the order of the footer.
-pub const SCREEN_KEYS: &[ScreenKey] = &[
+pub(crate) const SCREEN_KEYS: &[ScreenKey] = &[
     on(Screen::Oncall, &[Action::Left, Action::Right], "scroll", "an earlier time, a later time; esc: now"),
     on(Screen::Oncall, &[Action::Expand, Action::Wider], "zoom", "less time on the screen, more of it"),
     on(Screen::Oncall, &[Action::Open], "shifts", "one schedule: each shift, and when nobody is on call"),
@@ -39,13 +39,13 @@ fn first(meaning: &ScreenKey, keymap: &Keymap) -> String {
 }
 
 /// Keys and labels for the footer of a screen.
-pub fn footer(screen: Screen, keymap: &Keymap) -> Vec<(String, String)> {
+pub(crate) fn footer(screen: Screen, keymap: &Keymap) -> Vec<(String, String)> {
     let here = SCREEN_KEYS.iter().filter(|it| it.screen == screen);
     let pairs = here.map(|it| (first(it, keymap), it.short.to_owned()));
     pairs.filter(|(keys, _)| !keys.is_empty()).collect()
 }
 
-pub fn help(keymap: &Keymap) -> Vec<HelpLine> {
+pub(crate) fn help(keymap: &Keymap) -> Vec<HelpLine> {
     let line = |it: &ScreenKey| HelpLine {
         keys: first(it, keymap),
         name: "",

@@ -25,7 +25,7 @@ pub fn clean(text: &str) -> String {
 }
 
 /// The same for a text of several lines, which are kept.
-pub fn clean_lines(text: &str) -> String {
+pub(crate) fn clean_lines(text: &str) -> String {
     let text = text.replace("\r\n", "\n").replace('\r', "\n").replace('\t', "    ");
     text.trim_end().split('\n').map(clean).collect::<Vec<_>>().join("\n")
 }
@@ -82,7 +82,7 @@ pub fn fit(text: &str, columns: usize) -> String {
 }
 
 /// `text` in exactly `columns`, right-aligned.
-pub fn fit_right(text: &str, columns: usize) -> String {
+pub(crate) fn fit_right(text: &str, columns: usize) -> String {
     let fitted = cut(text, columns);
     let gap = columns.saturating_sub(width(&fitted));
     " ".repeat(gap) + &fitted
@@ -136,7 +136,7 @@ pub fn paragraphs(text: &str, columns: usize) -> Vec<String> {
 }
 
 /// Age in one unit: `45s`, `12m`, `3h`, `9d`.
-pub fn age(now: Timestamp, at: Timestamp) -> String {
+pub(crate) fn age(now: Timestamp, at: Timestamp) -> String {
     span(now.since(at).as_secs())
 }
 
@@ -151,7 +151,7 @@ pub fn span(seconds: u64) -> String {
 }
 
 /// A duration in its largest unit, or in tenths of a second if it is short: `0.3s`, `12s`, `5m`.
-pub fn fine_span(seconds: f64) -> String {
+pub(crate) fn fine_span(seconds: f64) -> String {
     match seconds {
         short if short < 10.0 => format!("{short:.1}s"),
         // NaN and negative values count as 0.
@@ -161,7 +161,7 @@ pub fn fine_span(seconds: f64) -> String {
 }
 
 /// A duration in all its units, down to minutes: `8h`, `1d 12h`.
-pub fn full_span(duration: Duration) -> String {
+pub(crate) fn full_span(duration: Duration) -> String {
     let minutes = duration.as_secs() / 60;
     let parts = [(minutes / 1440, "d"), (minutes / 60 % 24, "h"), (minutes % 60, "m")];
     let said: Vec<_> = parts.iter().filter(|(n, _)| *n > 0).map(|(n, unit)| format!("{n}{unit}")).collect();
@@ -169,7 +169,7 @@ pub fn full_span(duration: Duration) -> String {
 }
 
 /// A duration like on a stopwatch: `00:42`, `1:02:03`.
-pub fn stopwatch(seconds: u64) -> String {
+pub(crate) fn stopwatch(seconds: u64) -> String {
     let (hours, minutes, seconds) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
     if hours > 0 {
         format!("{hours}:{minutes:02}:{seconds:02}")
@@ -184,7 +184,7 @@ pub fn count(number: usize, noun: &str) -> String {
 }
 
 /// The names of all variants: `default, light`.
-pub fn variants<T: VariantArray + Copy + Into<&'static str>>() -> String {
+pub(crate) fn variants<T: VariantArray + Copy + Into<&'static str>>() -> String {
     T::VARIANTS.iter().map(|it| (*it).into()).collect::<Vec<&str>>().join(", ")
 }
 

@@ -19,7 +19,7 @@ const MOVES_MAX: usize = 10;
 const COST_MAX: u64 = 20_000_000;
 
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct Effects {
+pub(crate) struct Effects {
     /// By schedule, then by time.
     pub moves: Vec<ShiftChange>,
     /// Schedules that were skipped, because rendering them would take too long.
@@ -35,7 +35,7 @@ struct Move {
 }
 
 /// Compares the schedules of two states for four weeks from now. For a new schedule only gaps are reported.
-pub fn effects(before: &State, after: ConfigContext<'_>) -> Effects {
+pub(crate) fn effects(before: &State, after: ConfigContext<'_>) -> Effects {
     let range = Span { start: after.now, end: after.now.plus(AHEAD) };
     let mut effects = Effects::default();
     let mut left = COST_MAX;

@@ -107,7 +107,7 @@ fn priority(known: &BTreeMap<String, PriorityId>, name: &str) -> Result<Priority
 ///
 /// # Errors
 /// A rule cannot set this field. `severity` says how to set the severity.
-pub fn replaced_fields(
+pub(crate) fn replaced_fields(
     set: &BTreeMap<String, String>,
     severity: &str,
 ) -> Result<BTreeMap<Field, Template>, String> {

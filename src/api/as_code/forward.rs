@@ -58,7 +58,7 @@ impl ConfigObject for Forward {
 ///
 /// # Errors
 /// The field that is invalid, and why.
-pub fn requested_forward(
+pub(crate) fn requested_forward(
     keyring: &Keyring,
     ids: &dyn Ids,
     old: Option<&Forward>,

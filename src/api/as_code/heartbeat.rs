@@ -62,7 +62,7 @@ impl ConfigObject for Heartbeat {
 ///
 /// # Errors
 /// The time zone is unknown, or there is no expression for it.
-pub fn cron_of(expression: Option<&str>, zone: Option<&str>) -> Result<Option<Cron>, String> {
+pub(crate) fn cron_of(expression: Option<&str>, zone: Option<&str>) -> Result<Option<Cron>, String> {
     let Some(expression) = expression else {
         return zone
             .map_or(Ok(None), |_| Err("time_zone: it goes with `cron` only: leave it out".to_owned()));

@@ -58,7 +58,7 @@ impl Reader<'_> {
 ///
 /// # Errors
 /// The field that is invalid, and why.
-pub fn checked_setup(
+pub(crate) fn checked_setup(
     state: &State,
     keyring: &Keyring,
     ids: &dyn Ids,

@@ -26,7 +26,7 @@ fn secret_mark(secret: &Sealed) -> String {
 
 #[cfg(test)]
 mod tests;
-pub mod text;
+pub(crate) mod text;
 mod user;
 mod webhook;
 mod window;
@@ -36,14 +36,14 @@ use std::fmt::Display;
 
 use object::Section;
 
-pub use effect::effects;
-pub use event_rule::replaced_fields;
-pub use forward::requested_forward;
-pub use heartbeat::cron_of;
-pub use integration::checked_setup;
-pub use object::Unmanaged;
-pub use plan::{changes, digest};
-pub use reader::DesiredConfig;
+pub(crate) use effect::effects;
+pub(crate) use event_rule::replaced_fields;
+pub(crate) use forward::requested_forward;
+pub(crate) use heartbeat::cron_of;
+pub(crate) use integration::checked_setup;
+pub(crate) use object::Unmanaged;
+pub(crate) use plan::{changes, digest};
+pub(crate) use reader::DesiredConfig;
 
 use pd_base::ids::Ids;
 use pd_base::kind::Kind;
@@ -69,7 +69,7 @@ use pd_wire::configuration::Configuration;
 
 /// What exporting and reading need.
 #[derive(Clone, Copy, Debug)]
-pub struct ConfigContext<'a> {
+pub(crate) struct ConfigContext<'a> {
     pub state: &'a State,
     /// Seals and opens contact data.
     pub keyring: &'a Keyring,
@@ -114,13 +114,13 @@ enum Secrets<'a> {
 
 /// Everything that files may hold, as this viewer may see it; each kind in order of names, parts in their own order.
 /// Secrets are left out. Keys are included: the API hides them in every answer to those who may not see them.
-pub fn export(cx: ConfigContext<'_>, viewer: &Viewer<'_>) -> Configuration {
+pub(crate) fn export(cx: ConfigContext<'_>, viewer: &Viewer<'_>) -> Configuration {
     export_all(cx, Secrets::VisibleTo(viewer))
 }
 
 /// The same with marks: one for each secret, so that a change of one is seen, and one for keys that were generated just
 /// now, because they are different each time.
-pub fn export_marked(cx: ConfigContext<'_>, generated_keys: &BTreeSet<String>) -> Configuration {
+pub(crate) fn export_marked(cx: ConfigContext<'_>, generated_keys: &BTreeSet<String>) -> Configuration {
     export_all(cx, Secrets::Marked(generated_keys))
 }
 
@@ -136,7 +136,7 @@ fn export_all(cx: ConfigContext<'_>, secrets: Secrets<'_>) -> Configuration {
 ///
 /// # Errors
 /// All errors, each with the object and the field.
-pub fn read(cx: ConfigContext<'_>, mut file: Configuration) -> Result<DesiredConfig, Vec<String>> {
+pub(crate) fn read(cx: ConfigContext<'_>, mut file: Configuration) -> Result<DesiredConfig, Vec<String>> {
     let mut reader = reader::Reader::new(cx, &file);
     for section in sections() {
         (section.read)(&mut reader, &mut file);

@@ -56,7 +56,7 @@ pub(super) type List<T> = fn(&mut Configuration) -> &mut Option<Vec<T>>;
 
 /// An object that exists but is missing in a file that has its kind: pruning deletes it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Unmanaged {
+pub(crate) struct Unmanaged {
     /// `user`, `contact method`, …
     pub kind: &'static str,
     pub name: String,

@@ -19,7 +19,7 @@ const SHOWN_MAX: usize = 200;
 
 /// The changes from `before` to `after`: first what to create and update, in an order in which that is possible, then
 /// what to remove.
-pub fn changes(before: &Configuration, after: &Configuration) -> Vec<Change> {
+pub(crate) fn changes(before: &Configuration, after: &Configuration) -> Vec<Change> {
     let (before, after) = (json(before), json(after));
     let kinds = || configuration::kinds().filter_map(|(kind, key)| Some((kind, key?)));
     let objects = |kind: Kind, key| {
@@ -62,7 +62,7 @@ fn update(kind: &str, name: &str, before: Option<&Value>, after: Option<&Value>)
 }
 
 /// Equal for equal changes.
-pub fn digest(changes: &[Change]) -> String {
+pub(crate) fn digest(changes: &[Change]) -> String {
     let text = serde_json::to_vec(changes).expect("texts only");
     hex(&Sha256::digest(&text))[..16].to_owned()
 }

@@ -19,7 +19,7 @@ use super::{ConfigContext, text};
 
 /// The content of a file, as the rules need it.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct DesiredConfig {
+pub(crate) struct DesiredConfig {
     /// In an order in which each finds what it refers to.
     pub desired: Vec<Desired>,
     /// Their names in errors, in the same order: `schedules["primary"]`.

@@ -54,12 +54,12 @@ pub(super) fn days(names: &[String]) -> Result<Vec<u8>, String> {
 }
 
 /// The name of an enum's value in JSON.
-pub fn enum_name<T: Serialize>(value: T) -> String {
+pub(crate) fn enum_name<T: Serialize>(value: T) -> String {
     serde_json::to_value(value).ok().and_then(|it| it.as_str().map(str::to_owned)).unwrap_or_default()
 }
 
 /// The names of all values of an enum: `high, low`.
-pub fn enum_names<T: Serialize + VariantArray>() -> String {
+pub(crate) fn enum_names<T: Serialize + VariantArray>() -> String {
     T::VARIANTS.iter().map(enum_name).collect::<Vec<_>>().join(", ")
 }
 
@@ -67,7 +67,7 @@ pub fn enum_names<T: Serialize + VariantArray>() -> String {
 ///
 /// # Errors
 /// No value has this name; the error lists those that exist.
-pub fn parse_enum<T: Serialize + VariantArray + Copy>(name: &str) -> Result<T, String> {
+pub(crate) fn parse_enum<T: Serialize + VariantArray + Copy>(name: &str) -> Result<T, String> {
     let found = T::VARIANTS.iter().copied().find(|value| enum_name(value).eq_ignore_ascii_case(name.trim()));
     found.ok_or_else(|| format!("`{name}` is not one of {}", enum_names::<T>()))
 }

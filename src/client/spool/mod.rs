@@ -26,9 +26,9 @@ use pd_base::time::Timestamp;
 use super::private_file;
 
 /// Maximum number of events in the spool, including rejected ones.
-pub const EVENTS_MAX: usize = 10_000;
+pub(crate) const EVENTS_MAX: usize = 10_000;
 /// Older events are sent only on request: a page about yesterday may do harm.
-pub const STALE_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
+pub(crate) const STALE_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]

@@ -1,7 +1,7 @@
 //! Decodes server-sent events from the bytes of a connection, however these are split. Pure.
 
 /// Maximum size of an event, in bytes.
-pub const EVENT_MAX: usize = 16 << 20;
+pub(crate) const EVENT_MAX: usize = 16 << 20;
 /// May precede the first line.
 const BOM: &[u8] = "\u{feff}".as_bytes();
 

@@ -141,7 +141,7 @@ pub enum PageReason {
 
 impl PageReason {
     /// Whether this paged the user.
-    pub fn is_page(&self) -> bool {
+    pub(crate) fn is_page(&self) -> bool {
         matches!(
             self,
             Self::Level { .. }

@@ -19,7 +19,7 @@ use crate::user::Channel;
 use crate::{incidents, notify};
 
 /// How much time after the event is simulated.
-pub const HORIZON: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+pub(crate) const HORIZON: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Maximum number of decisions.
 pub const STEPS_MAX: usize = 20_000;
 /// Number of messages that each channel can send at a time.
@@ -135,7 +135,7 @@ pub fn simulate_while(
 }
 
 /// The incident that an event opens or belongs to.
-pub fn affected_incident(rehearsal: &EventDryRun) -> Option<IncidentNumber> {
+pub(crate) fn affected_incident(rehearsal: &EventDryRun) -> Option<IncidentNumber> {
     let found = rehearsal.facts.iter().find_map(|fact| match fact {
         Fact::IncidentOpened(opened) => Some(opened.number),
         Fact::AlertAdded { number, .. }

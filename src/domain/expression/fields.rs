@@ -52,7 +52,7 @@ impl Object for Named {
 
 impl Fields {
     /// From an event as received (JSON in the format of Events v2). Anything but JSON has no fields.
-    pub fn of_body(body: &[u8]) -> Self {
+    pub(crate) fn of_body(body: &[u8]) -> Self {
         let mut fields = Self { bytes: body.len() as u64, ..Self::default() };
         let Ok(event) = serde_json::from_slice::<Value>(body) else { return fields };
         let part = |of: &Value, name: &str| of.get_attr(name).ok().filter(present);
@@ -87,7 +87,7 @@ impl Fields {
     }
 
     /// From the part of an event that the state keeps.
-    pub fn of_excerpt(digest: &EventExcerpt) -> Self {
+    pub(crate) fn of_excerpt(digest: &EventExcerpt) -> Self {
         let mut fields = Self::default();
         fields.set("summary", &digest.summary);
         fields.set("source", &digest.source);
@@ -113,7 +113,7 @@ impl Fields {
     }
 
     /// Applies what rules have changed in an alert.
-    pub fn amend(&mut self, amended: Option<&AmendedFields>) {
+    pub(crate) fn amend(&mut self, amended: Option<&AmendedFields>) {
         let Some(AmendedFields { summary, source, severity, component, group, class }) = amended else {
             return;
         };

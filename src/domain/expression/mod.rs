@@ -31,7 +31,7 @@ pub const CHARS_MAX: usize = 1_000;
 /// Maximum number of steps of an evaluation.
 pub const FUEL: u64 = 10_000;
 /// Maximum length of a rendered template; the rest is cut.
-pub const RENDERED_CHARS_MAX: usize = 4_096;
+pub(crate) const RENDERED_CHARS_MAX: usize = 4_096;
 
 /// Why an expression is invalid, and where.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]

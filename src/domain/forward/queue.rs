@@ -16,7 +16,7 @@ use crate::id::ObjectId;
 
 /// Limits of a backlog. Beyond them, the oldest events are skipped.
 pub const BACKLOG_AGE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
-pub const BACKLOG_MAX: usize = 10_000;
+pub(crate) const BACKLOG_MAX: usize = 10_000;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct QueuedEvent {

@@ -148,7 +148,7 @@ impl ShiftCache {
 
     /// How often a schedule was rendered.
     #[cfg(test)]
-    pub fn renders(&self) -> usize {
+    pub(crate) fn renders(&self) -> usize {
         self.renders
     }
 

@@ -10,33 +10,33 @@ pub const PROVIDER_TIMEOUT_MAX: Duration = Duration::from_secs(40);
 
 /// Time from the deadline of a claim until another process may send the message, where the receiver recognises repeats.
 /// A provider that is slower than this may get it again, but users wait no longer.
-pub const DEDUPLICATED_ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const DEDUPLICATED_ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum difference between the clocks of two processes.
 pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);
 
 /// Maximum number of notifications in a bundle.
-pub const BUNDLE_MAX: usize = 200;
+pub(crate) const BUNDLE_MAX: usize = 200;
 
 /// A contact method gets at most one message (of at most [`BUNDLE_MAX`] notifications; more only if more wait) within
 /// this time, on channels that bundle. Urgent notifications wait only for urgent messages.
-pub const BUNDLE_WINDOW: Duration = Duration::from_secs(30);
+pub(crate) const BUNDLE_WINDOW: Duration = Duration::from_secs(30);
 
 /// The same for calls: until then, the line may be busy.
-pub const CALL_WINDOW: Duration = Duration::from_secs(60);
+pub(crate) const CALL_WINDOW: Duration = Duration::from_secs(60);
 
 /// The period in which messages to a contact method are counted, where the channel limits them. Beyond the limit, ordinary
 /// notifications wait until it is over, and then come as one message.
 pub const HOUR: Duration = Duration::from_secs(3600);
 
 /// Beyond that limit, urgent notifications come at most so often, with all others that wait.
-pub const LIMITED_URGENT_WINDOW: Duration = Duration::from_secs(300);
+pub(crate) const LIMITED_URGENT_WINDOW: Duration = Duration::from_secs(300);
 
 /// A page is its service's first for a user if there was none for this long.
-pub const FIRST_PAGE_QUIET: Duration = Duration::from_secs(300);
+pub(crate) const FIRST_PAGE_QUIET: Duration = Duration::from_secs(300);
 
 /// Maximum number of claimed notifications per contact method, on channels that do not bundle.
-pub const CONTACT_CLAIMS_MAX: u32 = 128;
+pub(crate) const CONTACT_CLAIMS_MAX: u32 = 128;
 
 /// Maximum number of attempts, for messages that are worth nothing later.
 pub const ATTEMPTS_MAX: u32 = 8;
@@ -45,31 +45,31 @@ pub const ATTEMPTS_MAX: u32 = 8;
 pub const RETRY_AGE_MAX: Duration = Duration::from_secs(600);
 
 /// Upper limit of the delay before the second attempt. It doubles with each attempt.
-pub const RETRY_BASE: Duration = Duration::from_secs(1);
+pub(crate) const RETRY_BASE: Duration = Duration::from_secs(1);
 
 /// Upper limit of all these delays.
-pub const RETRY_CAP: Duration = Duration::from_secs(60);
+pub(crate) const RETRY_CAP: Duration = Duration::from_secs(60);
 
 /// Maximum number of attempts for an e-mail: relays defer e-mail for minutes or hours, and a late one still informs.
-pub const MAIL_ATTEMPTS_MAX: u32 = 250;
+pub(crate) const MAIL_ATTEMPTS_MAX: u32 = 250;
 
 /// Maximum time from the first to the last attempt to send an e-mail.
-pub const MAIL_RETRY_AGE_MAX: Duration = Duration::from_secs(12 * 3600);
+pub(crate) const MAIL_RETRY_AGE_MAX: Duration = Duration::from_secs(12 * 3600);
 
 /// Upper limit of the delays between attempts to send an e-mail.
-pub const MAIL_RETRY_CAP: Duration = Duration::from_secs(600);
+pub(crate) const MAIL_RETRY_CAP: Duration = Duration::from_secs(600);
 
 /// While the next attempt is further away than this, the next contact method is used.
-pub const BLOCKING_DELAY_MAX: Duration = Duration::from_secs(5);
+pub(crate) const BLOCKING_DELAY_MAX: Duration = Duration::from_secs(5);
 
 /// How long an urgent page waits for a provider before the next contact method is used, too.
 pub const PROVIDER_PATIENCE: Duration = Duration::from_secs(10);
 
 /// How long a provider may take to report that a message did not arrive.
-pub const REPORT_TIMEOUT: Duration = Duration::from_secs(3600);
+pub(crate) const REPORT_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Maximum number of messages that wait for an object that subscribes to events. Further ones are given up at once.
-pub const EVENTS_WAITING_MAX: usize = 4_000;
+pub(crate) const EVENTS_WAITING_MAX: usize = 4_000;
 
 /// Maximum delay that a provider may request.
 pub const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);

@@ -9,7 +9,7 @@ mod fact;
 mod id;
 pub mod input;
 pub mod limits;
-pub mod queue;
+pub(crate) mod queue;
 pub mod snapshot;
 pub mod state;
 

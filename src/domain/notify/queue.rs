@@ -35,7 +35,7 @@ impl Rank {
     }
 }
 
-pub type ContactQueueId = (Channel, ContactMethodId);
+pub(crate) type ContactQueueId = (Channel, ContactMethodId);
 
 /// Notifications that wait for one contact method.
 #[derive(Clone, PartialEq, Debug, Default)]

@@ -57,7 +57,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> {
 }
 
 /// What earlier messages mean for the next ones: the state without pages and notifications.
-pub fn without_pages(state: &State) -> State {
+pub(crate) fn without_pages(state: &State) -> State {
     restore(records(state).filter(|record| !matches!(record, Record::Page(..) | Record::Message(..))))
 }
 

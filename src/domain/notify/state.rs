@@ -172,7 +172,7 @@ impl State {
     }
 
     /// When a process with this capacity, per channel, can next send something. In the past if something waits.
-    pub fn next_send(&self, channels: &[(Channel, usize)]) -> Option<Timestamp> {
+    pub(crate) fn next_send(&self, channels: &[(Channel, usize)]) -> Option<Timestamp> {
         let with_room = channels.iter().filter(|(_, room)| *room > 0);
         let none = BTreeSet::new();
         with_room.filter_map(|(channel, _)| self.first_send(*channel, &none)).map(|first| first.at).min()
@@ -204,7 +204,7 @@ impl State {
     }
 
     /// Pages about an incident, or those about none, in order of paging.
-    pub fn pages_of(&self, number: Option<IncidentNumber>) -> impl Iterator<Item = PageId> {
+    pub(crate) fn pages_of(&self, number: Option<IncidentNumber>) -> impl Iterator<Item = PageId> {
         let pages = self.by_incident.range((number, PageId::new(0, 0))..);
         pages.take_while(move |(of, _)| *of == number).map(|(_, page)| *page)
     }
@@ -214,20 +214,20 @@ impl State {
     }
 
     /// Until when earlier messages to the same contact method hold back a planned notification.
-    pub fn held_until(&self, id: NotificationId) -> Option<Timestamp> {
+    pub(crate) fn held_until(&self, id: NotificationId) -> Option<Timestamp> {
         let message = self.notifications.get(&id).filter(|it| it.is_planned() && !it.alone)?;
         let queue = self.queues.get(&message.queue_id())?;
         queue.of(self.rank(id)).window_end.filter(|end| *end > message.due)
     }
 
     /// Whether a contact method has got as many messages as it may get within an hour.
-    pub fn is_limited(&self, id: ContactQueueId, now: Timestamp) -> bool {
+    pub(crate) fn is_limited(&self, id: ContactQueueId, now: Timestamp) -> bool {
         self.queues.get(&id).is_some_and(|queue| queue.is_limited(id.0, now))
     }
 }
 
 impl Notification {
-    pub fn queue_id(&self) -> ContactQueueId {
+    pub(crate) fn queue_id(&self) -> ContactQueueId {
         (self.contact.channel, self.contact.id)
     }
 
@@ -247,7 +247,7 @@ impl Page {
     }
 
     /// Ids of its open notifications.
-    pub fn open_ids(&self, page: PageId) -> impl Iterator<Item = NotificationId> {
+    pub(crate) fn open_ids(&self, page: PageId) -> impl Iterator<Item = NotificationId> {
         self.open.iter().map(move |n| NotificationId::new(page, *n))
     }
 }

@@ -120,7 +120,7 @@ impl Schedule {
     }
 
     /// The users whom a layer or an override names that has not ended by `at`; may contain duplicates.
-    pub fn users_after(&self, at: Timestamp) -> impl Iterator<Item = UserId> {
+    pub(crate) fn users_after(&self, at: Timestamp) -> impl Iterator<Item = UserId> {
         let layers = self.layers.iter().filter(move |layer| layer.end.is_none_or(|end| end > at));
         let overrides = self.overrides.iter().filter(move |entry| entry.end > at);
         layers.flat_map(|layer| &layer.users).copied().chain(overrides.map(|entry| entry.user))

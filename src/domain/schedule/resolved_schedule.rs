@@ -80,7 +80,7 @@ impl<'a> ResolvedSchedule<'a> {
 
     /// When the on-call user next changes after `at`; `None`: never. After 200 pieces without a change it returns the
     /// end of the last one, so that callers can continue from there.
-    pub fn next_change(&self, at: Timestamp) -> Option<Timestamp> {
+    pub(crate) fn next_change(&self, at: Timestamp) -> Option<Timestamp> {
         let user = |on_call: Option<OnCall>| on_call.map(|on_call| on_call.user);
         let (span, now) = self.at(bounded(at));
         let mut end = span.end;

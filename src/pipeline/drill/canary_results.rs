@@ -10,14 +10,14 @@ use super::CanaryStatus;
 use super::rules::{CanaryProgress, LATE};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Phase {
+pub(crate) enum Phase {
     Before,
     During,
     After,
 }
 
 impl Phase {
-    pub fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Before => "before",
             Self::During => "during",
@@ -28,7 +28,7 @@ impl Phase {
 
 /// The canaries of a drill, by their number.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct CanaryResults {
+pub(crate) struct CanaryResults {
     canaries: BTreeMap<u64, Canary>,
     refused_in_a_row: u64,
 }
@@ -70,7 +70,7 @@ impl Canary {
 
 impl CanaryResults {
     /// Adds a canary that is being sent, and returns its number.
-    pub fn sent(&mut self, phase: Phase, now: Duration) -> u64 {
+    pub(crate) fn sent(&mut self, phase: Phase, now: Duration) -> u64 {
         let n = self.canaries.len() as u64 + 1;
         let canary = Canary {
             phase,
@@ -84,14 +84,14 @@ impl CanaryResults {
         n
     }
 
-    pub fn answered(&mut self, n: u64, accepted: bool, now: Duration) {
+    pub(crate) fn answered(&mut self, n: u64, accepted: bool, now: Duration) {
         let Some(canary) = self.canaries.get_mut(&n) else { return };
         canary.answer = if accepted { Answer::Accepted(now) } else { Answer::Refused };
         self.refused_in_a_row = if accepted { 0 } else { self.refused_in_a_row + 1 };
     }
 
     /// Updates all canaries, and returns those that were delivered since the last call.
-    pub fn update(
+    pub(crate) fn update(
         &mut self,
         now: Duration,
         status: impl Fn(u64, Option<IncidentNumber>) -> CanaryStatus,
@@ -111,16 +111,16 @@ impl CanaryResults {
     }
 
     /// Whether every canary was answered, and every one that was accepted has reached the contact.
-    pub fn is_settled(&self) -> bool {
+    pub(crate) fn is_settled(&self) -> bool {
         self.canaries.values().all(|canary| canary.answer != Answer::None && !canary.is_waiting())
     }
 
     /// Number of accepted canaries that have reached nobody.
-    pub fn waiting(&self) -> usize {
+    pub(crate) fn waiting(&self) -> usize {
         self.canaries.values().filter(|canary| canary.is_waiting()).count()
     }
 
-    pub fn progress(&self, now: Duration) -> CanaryProgress {
+    pub(crate) fn progress(&self, now: Duration) -> CanaryProgress {
         let waiting = self.canaries.values().filter(|canary| canary.is_waiting());
         CanaryProgress {
             waiting: waiting.filter_map(|canary| canary.waited(now)).max().unwrap_or_default(),
@@ -129,7 +129,7 @@ impl CanaryResults {
     }
 
     /// Summary of a phase. Once the drill is `over`, canaries that reached nobody are lost.
-    pub fn figures(&self, phase: Phase, now: Duration, over: bool) -> CanarySummary {
+    pub(crate) fn figures(&self, phase: Phase, now: Duration, over: bool) -> CanarySummary {
         let of_phase: Vec<_> = self.canaries.values().filter(|canary| canary.phase == phase).collect();
         let count = |test: &dyn Fn(&Canary) -> bool| of_phase.iter().filter(|it| test(it)).count() as u64;
         let lost = |canary: &Canary| over && canary.is_waiting();
@@ -159,7 +159,7 @@ fn spread(mut times: Vec<Duration>) -> Option<Percentiles> {
 }
 
 /// Why the drill failed, by the canaries of its phases.
-pub fn check_results(phases: &[&CanarySummary]) -> Result<(), String> {
+pub(crate) fn check_results(phases: &[&CanarySummary]) -> Result<(), String> {
     let sum = |count: fn(&CanarySummary) -> u64| phases.iter().map(|canaries| count(canaries)).sum::<u64>();
     let counts =
         [(sum(|it| it.lost), "lost"), (sum(|it| it.late), "late"), (sum(|it| it.repeated), "repeated")];

@@ -11,7 +11,7 @@
 //! - [`records`]: the file of past drills.
 //! - [`run`]: the task that runs one drill at a time by means of a [`DrillHost`]; `execute` is one drill.
 
-pub mod canary_results;
+pub(crate) mod canary_results;
 mod execute;
 pub mod plan;
 pub mod records;

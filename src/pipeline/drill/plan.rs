@@ -146,7 +146,7 @@ impl Plan {
     }
 
     /// The pause between two canaries: sixty in all, but at most one per second, and at least one in five seconds.
-    pub fn canary_interval(&self) -> Duration {
+    pub(crate) fn canary_interval(&self) -> Duration {
         (self.duration / 60).clamp(Duration::from_secs(1), Duration::from_secs(5))
     }
 }

@@ -35,7 +35,7 @@ impl Records {
 }
 
 /// Adds a drill or replaces the one with its id; the oldest beyond [`KEPT`] are dropped.
-pub fn upsert(drills: &mut Vec<Drill>, drill: Drill) {
+pub(crate) fn upsert(drills: &mut Vec<Drill>, drill: Drill) {
     match drills.iter_mut().find(|known| known.id == drill.id) {
         Some(known) => *known = drill,
         None => drills.push(drill),

@@ -8,15 +8,15 @@ use pd_domain::user::Channel;
 use super::plan::{InjectedFault, Plan};
 
 /// Pending work that is older than this aborts a drill.
-pub const UNDONE_MAX: Duration = Duration::from_secs(60);
+pub(crate) const UNDONE_MAX: Duration = Duration::from_secs(60);
 /// So does an accepted canary that has reached nobody for this long. After [`LATE`] it would be late.
 pub const WAITING_MAX: Duration = Duration::from_secs(120);
 /// A page is late if it comes this long after its event was accepted.
-pub const LATE: Duration = Duration::from_secs(300);
+pub(crate) const LATE: Duration = Duration::from_secs(300);
 /// Maximum stall of the stages while no other process can take over.
-pub const ALONE_MAX: Duration = Duration::from_secs(30);
+pub(crate) const ALONE_MAX: Duration = Duration::from_secs(30);
 /// After this many refused canaries in a row the door counts as closed.
-pub const REFUSED_MAX: u64 = 10;
+pub(crate) const REFUSED_MAX: u64 = 10;
 
 /// Health of a process and its stores.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -42,7 +42,7 @@ pub struct SystemHealth {
 }
 
 /// Why the drill may not start; `None`: it may.
-pub fn refusal_reason(plan: &Plan, facts: &SystemHealth) -> Option<String> {
+pub(crate) fn refusal_reason(plan: &Plan, facts: &SystemHealth) -> Option<String> {
     if let Some(reason) = &facts.failing {
         return Some(format!("this process is unhealthy: {reason}"));
     }
@@ -84,7 +84,7 @@ fn margin_problem(effect: &InjectedFault, facts: &SystemHealth) -> Option<String
 
 /// Progress of a drill's canaries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct CanaryProgress {
+pub(crate) struct CanaryProgress {
     /// How long the oldest accepted canary has been waiting.
     pub waiting: Duration,
     /// Number of canaries that were refused in a row until now.
@@ -92,7 +92,7 @@ pub struct CanaryProgress {
 }
 
 /// Why the drill must be aborted; `None`: it may continue. `before` is the health when it started.
-pub fn abort_reason(
+pub(crate) fn abort_reason(
     effect: &InjectedFault,
     before: &SystemHealth,
     now: &SystemHealth,

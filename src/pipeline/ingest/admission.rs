@@ -182,7 +182,7 @@ impl Admission {
 
     /// Permission to read a body of this size; `None` if there is no memory left for it, or if its event would be
     /// refused anyway.
-    pub fn permit_body(&self, sender: Option<SenderId>, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    pub(crate) fn permit_body(&self, sender: Option<SenderId>, bytes: usize) -> Option<OwnedSemaphorePermit> {
         if !self.may_wait(sender, bytes) {
             return None;
         }
@@ -225,7 +225,7 @@ impl Admission {
     }
 
     /// Whether an input of this sender may wait. `false` counts as a refusal.
-    pub fn may_wait(&self, sender: Option<SenderId>, bytes: usize) -> bool {
+    pub(crate) fn may_wait(&self, sender: Option<SenderId>, bytes: usize) -> bool {
         self.gate().check(sender, bytes, self.clock.monotonic())
     }
 
@@ -240,7 +240,7 @@ impl Admission {
     }
 
     /// Permission to delay a refusal; `None` if enough are delayed.
-    pub fn delay_refusal(&self) -> Option<OwnedSemaphorePermit> {
+    pub(crate) fn delay_refusal(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.refusals).try_acquire_owned().ok()
     }
 

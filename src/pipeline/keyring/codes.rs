@@ -10,11 +10,11 @@ use subtle::ConstantTimeEq as _;
 use super::{Keyring, Keys, mac};
 
 /// A code is valid for at least this long, and for less than twice as long.
-pub const CODE_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
+pub(crate) const CODE_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
 
 impl Keyring {
     /// Six digits. `address` is the fingerprint of the address.
-    pub fn contact_code(&self, id: ContactMethodId, address: &str, at: Timestamp) -> String {
+    pub(crate) fn contact_code(&self, id: ContactMethodId, address: &str, at: Timestamp) -> String {
         code(&self.current, id, address, period(at))
     }
 

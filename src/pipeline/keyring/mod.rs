@@ -6,7 +6,7 @@
 //! After a rotation the file also holds the old keys. They open what they have sealed, and seal nothing.
 
 pub mod answers;
-pub mod codes;
+pub(crate) mod codes;
 pub mod endpoint;
 mod file;
 pub mod links;

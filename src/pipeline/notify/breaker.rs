@@ -3,23 +3,23 @@
 use std::time::Duration;
 
 /// It opens after this many failures in a row.
-pub const FAILURES_MAX: u32 = 5;
+pub(crate) const FAILURES_MAX: u32 = 5;
 
 /// How long it stays open at first; each probe that fails doubles it.
-pub const PAUSE_FIRST: Duration = Duration::from_secs(5);
+pub(crate) const PAUSE_FIRST: Duration = Duration::from_secs(5);
 
 /// Maximum time that it stays open.
-pub const PAUSE_CAP: Duration = Duration::from_secs(60);
+pub(crate) const PAUSE_CAP: Duration = Duration::from_secs(60);
 
 /// How long other messages wait while a probe is being sent.
-pub const PROBE_PAUSE: Duration = Duration::from_secs(1);
+pub(crate) const PROBE_PAUSE: Duration = Duration::from_secs(1);
 
 /// A probe without a result is replaced after this time.
-pub const PROBE_MAX: Duration = Duration::from_secs(60);
+pub(crate) const PROBE_MAX: Duration = Duration::from_secs(60);
 
 /// Times are those of [`pd_base::clock::Clock::monotonic`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Breaker {
+pub(crate) struct Breaker {
     failures: u32,
     state: State,
 }
@@ -38,7 +38,7 @@ enum State {
 impl Breaker {
     /// Admits a message, or returns how long to wait before the next attempt. The caller then reports the result by one
     /// of the other three methods.
-    pub fn admit(&mut self, now: Duration) -> Result<(), Duration> {
+    pub(crate) fn admit(&mut self, now: Duration) -> Result<(), Duration> {
         match self.state {
             State::Closed => Ok(()),
             State::Open { until, .. } if now < until => Err(until.saturating_sub(now)),
@@ -51,12 +51,12 @@ impl Breaker {
     }
 
     /// The other side answered.
-    pub fn succeeded(&mut self) {
+    pub(crate) fn succeeded(&mut self) {
         *self = Self::default();
     }
 
     /// The other side did not answer, or deferred the message.
-    pub fn failed(&mut self, now: Duration) {
+    pub(crate) fn failed(&mut self, now: Duration) {
         self.failures = self.failures.saturating_add(1);
         let pause = match self.state {
             State::Closed if self.failures < FAILURES_MAX => return,
@@ -69,7 +69,7 @@ impl Breaker {
     }
 
     /// The message was not sent after all.
-    pub fn not_sent(&mut self, now: Duration) {
+    pub(crate) fn not_sent(&mut self, now: Duration) {
         if let State::Probing { pause, .. } = self.state {
             self.state = State::Open { until: now, pause };
         }
@@ -77,7 +77,7 @@ impl Breaker {
 
     /// Until when no message is admitted; `None`: the circuit is closed. A time in the past, or 0 while a probe is
     /// being sent, means one message at a time.
-    pub fn open_until(&self) -> Option<Duration> {
+    pub(crate) fn open_until(&self) -> Option<Duration> {
         match self.state {
             State::Closed => None,
             State::Open { until, .. } => Some(until),
@@ -86,7 +86,7 @@ impl Breaker {
     }
 
     /// Whether it has no state that is worth keeping.
-    pub fn is_fresh(&self) -> bool {
+    pub(crate) fn is_fresh(&self) -> bool {
         *self == Self::default()
     }
 }

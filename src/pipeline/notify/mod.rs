@@ -5,7 +5,7 @@
 //! [`updates`], the task that changes what was sent.
 
 mod attempt;
-pub mod breaker;
+pub(crate) mod breaker;
 pub mod compose;
 mod deferred;
 pub mod events;
@@ -14,7 +14,7 @@ pub mod fixture;
 pub mod metrics;
 pub mod preview;
 mod recipient;
-pub mod send_capacity;
+pub(crate) mod send_capacity;
 pub mod sender;
 pub mod stage;
 mod stage_progress;

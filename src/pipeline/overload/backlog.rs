@@ -181,7 +181,7 @@ impl Backlog {
     }
 
     /// Seconds until half of what waits is processed, at the last measured speed; `None`: it is unknown.
-    pub fn half_in(&self) -> Option<f64> {
+    pub(crate) fn half_in(&self) -> Option<f64> {
         #[expect(clippy::cast_precision_loss, reason = "some thousands")]
         let half = self.quota.inputs() as f64 / 2.0;
         self.speeds.back().filter(|speed| speed.per_second > 0.0).map(|speed| half / speed.per_second)

@@ -81,7 +81,7 @@ impl Limit {
     }
 
     /// Whether there was a standing queue in the last window.
-    pub fn is_standing(&self) -> bool {
+    pub(crate) fn is_standing(&self) -> bool {
         self.standing
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Pressure;
 
 /// After a step the store rests this many times as long as the step took.
-pub const REST_FACTOR: u32 = 10;
+pub(crate) const REST_FACTOR: u32 = 10;
 
 /// An append that takes this many times as long as usual means that the store is in trouble…
 const SLOW_FACTOR: u32 = 4;
@@ -14,7 +14,7 @@ const SLOW_MIN: Duration = Duration::from_millis(50);
 
 /// However long the store is in trouble, one step is made in this time: without truncation the disk fills up, which is
 /// trouble as well.
-pub const DELAY_MAX: Duration = Duration::from_secs(300);
+pub(crate) const DELAY_MAX: Duration = Duration::from_secs(300);
 
 /// The appends that callers wait for, as scheduled work sees them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -41,7 +41,7 @@ impl Foreground {
 }
 
 /// Why no step may be taken now; `None`: it may. `waited` is how long this step has waited already.
-pub fn delay_reason(foreground: &Foreground, waited: Duration) -> Option<String> {
+pub(crate) fn delay_reason(foreground: &Foreground, waited: Duration) -> Option<String> {
     if waited >= DELAY_MAX {
         return None;
     }

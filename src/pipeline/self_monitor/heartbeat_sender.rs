@@ -13,7 +13,7 @@ use crate::pacer::Reporter;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct HeartbeatSender {
+pub(crate) struct HeartbeatSender {
     /// Interval, before jitter: up to a tenth less.
     pub every: Duration,
     /// No heartbeat is sent while work is older than this.
@@ -22,7 +22,7 @@ pub struct HeartbeatSender {
 
 impl HeartbeatSender {
     /// Why no heartbeat may be sent at present; `None`: it may.
-    pub fn withheld_reason(&self, seen: &HealthSample) -> Option<String> {
+    pub(crate) fn withheld_reason(&self, seen: &HealthSample) -> Option<String> {
         if let Some(reason) = &seen.failing {
             return Some(format!("withheld: nothing can be stored: {reason}"));
         }

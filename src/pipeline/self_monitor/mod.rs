@@ -10,7 +10,7 @@
 //! - [`outage_detector`]: when to send an alert, and its text; pure.
 //! - [`heartbeat_sender`]: the heartbeat.
 
-pub mod heartbeat_sender;
+pub(crate) mod heartbeat_sender;
 pub mod outage_detector;
 pub mod rules;
 

@@ -15,7 +15,7 @@ pub struct OutageAlert {
 
 /// Detects that nothing can be stored. Reports each outage once.
 #[derive(Clone, Debug)]
-pub struct OutageDetector {
+pub(crate) struct OutageDetector {
     after: Duration,
     /// Random addition to `after`: an outage affects several processes, which should not all send an alert at once.
     delay: Duration,
@@ -25,13 +25,13 @@ pub struct OutageDetector {
 
 impl OutageDetector {
     /// Reports an outage after `after`, and up to a quarter more, as the random number `chance` decides.
-    pub fn new(after: Duration, chance: u64) -> Self {
+    pub(crate) fn new(after: Duration, chance: u64) -> Self {
         let quarter = u64::try_from(after.as_millis() / 4).unwrap_or(u64::MAX - 1);
         Self { after, delay: Duration::from_millis(chance % (quarter + 1)), since: None, reported: false }
     }
 
     /// Takes whether storing fails at present. Returns how long the outage has lasted when it is to be reported.
-    pub fn update(&mut self, now: Duration, failing: bool) -> Option<Duration> {
+    pub(crate) fn update(&mut self, now: Duration, failing: bool) -> Option<Duration> {
         if !failing {
             (self.since, self.reported) = (None, false);
             return None;
@@ -45,7 +45,7 @@ impl OutageDetector {
     }
 }
 
-pub fn outage_alert(node: &str, reason: &str, lasted: Duration, at: Timestamp) -> OutageAlert {
+pub(crate) fn outage_alert(node: &str, reason: &str, lasted: Duration, at: Timestamp) -> OutageAlert {
     let seconds = lasted.as_secs();
     let text = format!(
         "pd is blind on {node}: for {seconds} s it has not been able to store anything.\n\

@@ -103,7 +103,7 @@ struct ProblemState {
 
 /// Turns health samples into events.
 #[derive(Debug)]
-pub struct ProblemTracker {
+pub(crate) struct ProblemTracker {
     bounds: Bounds,
     node: String,
     problem_since: BTreeMap<String, Duration>,
@@ -113,7 +113,7 @@ pub struct ProblemTracker {
 }
 
 impl ProblemTracker {
-    pub fn new(bounds: Bounds, node: &str) -> Self {
+    pub(crate) fn new(bounds: Bounds, node: &str) -> Self {
         Self {
             bounds,
             node: node.to_owned(),
@@ -124,7 +124,7 @@ impl ProblemTracker {
     }
 
     /// The events to send now. `open` returns when the open alert with a key was last triggered.
-    pub fn events_to_send(
+    pub(crate) fn events_to_send(
         &mut self,
         now: Duration,
         wall: Timestamp,
@@ -146,7 +146,7 @@ impl ProblemTracker {
     }
 
     /// Schedules the repetition of an event that was rejected.
-    pub fn retry_soon(&mut self, action: &Action, now: Duration) {
+    pub(crate) fn retry_soon(&mut self, action: &Action, now: Duration) {
         self.next_event_at.insert(action.key().to_owned(), now + RETRY_PAUSE.min(self.lease()));
     }
 

@@ -21,7 +21,7 @@ pub enum WakeReason {
 }
 
 impl WakeReason {
-    pub fn for_journal(log: &JournalName) -> Self {
+    pub(crate) fn for_journal(log: &JournalName) -> Self {
         match log.role() {
             Some(StoreRole::Incidents | StoreRole::Notify) => Self::OtherStage,
             _ if log.is_door_index() => Self::Index,
@@ -47,7 +47,7 @@ impl Wakeup {
     }
 
     /// Returns once there was a wakeup since the last [`Wakeup::take`].
-    pub async fn woken(&self) {
+    pub(crate) async fn woken(&self) {
         while self.0.reasons.load(Ordering::Acquire) == 0 {
             self.0.notify.notified().await;
         }

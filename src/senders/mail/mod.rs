@@ -4,7 +4,7 @@
 mod collector;
 mod html;
 mod parse;
-pub mod reply;
+pub(crate) mod reply;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -46,7 +46,7 @@ const HOPS_MAX: usize = 50;
 
 impl Mail {
     /// Why it must open nothing. `own_domain` is that of the mails which this installation sends.
-    pub fn unwanted(&self, own_domain: Option<&str>) -> Option<&'static str> {
+    pub(crate) fn unwanted(&self, own_domain: Option<&str>) -> Option<&'static str> {
         let is_own = |id: &String| {
             id.starts_with("pd-") && own_domain.is_some_and(|own| id.ends_with(&format!("@{own}")))
         };

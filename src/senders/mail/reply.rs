@@ -12,7 +12,7 @@ const ENDS: [&str; 9] =
     [">", "--", "____", "from:", "*from:*", "von:", "de :", "sent from my", "get outlook for"];
 
 /// The first line may be a command; all other text is a note. With the incidents that the command names.
-pub fn choices(text: &str) -> (Vec<Choice>, Vec<IncidentNumber>) {
+pub(crate) fn choices(text: &str) -> (Vec<Choice>, Vec<IncidentNumber>) {
     let lines = own_lines(text);
     let command =
         lines.first().filter(|line| line.len() <= COMMAND_BYTES_MAX).and_then(|line| Choice::parse(line));

@@ -24,7 +24,7 @@ impl Replication {
     /// Five replicas, or as many as there are nodes if they are fewer (three for four nodes: with a fourth replica, no
     /// more of them could be lost), assigned to the datacenters in order of name, one by one: 2 + 2 + 1 over three of
     /// them.
-    pub fn default_for(nodes: &BTreeMap<String, usize>) -> Self {
+    pub(crate) fn default_for(nodes: &BTreeMap<String, usize>) -> Self {
         let all: usize = nodes.values().sum();
         let wanted = match all {
             4 => 3,

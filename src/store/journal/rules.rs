@@ -11,7 +11,7 @@ pub fn check_size(what: &str, bytes: usize) -> Result<(), Error> {
 }
 
 /// Checks that an empty journal with this extent can start at `first`.
-pub fn check_start(log: &JournalName, extent: Extent, first: Seq) -> Result<(), Error> {
+pub(crate) fn check_start(log: &JournalName, extent: Extent, first: Seq) -> Result<(), Error> {
     let Extent { first: begun, next, closed, .. } = extent;
     if !first.0.is_multiple_of(SEGMENT_SLOTS) {
         return Err(Error::Invalid(format!(

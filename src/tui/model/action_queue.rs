@@ -9,9 +9,9 @@ use super::read::{Reference, names};
 use crate::text::{count, span};
 
 /// Maximum number of incidents that one request may change.
-pub const TARGETS_MAX: usize = 250;
+pub(crate) const TARGETS_MAX: usize = 250;
 /// Maximum length of the queue.
-pub const WAITING_MAX: usize = 100;
+pub(crate) const WAITING_MAX: usize = 100;
 
 /// A change to incidents.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -52,7 +52,7 @@ impl IncidentAction {
     }
 
     /// `snoozed #12 for 1h`
-    pub fn done_description(&self, targets: &[Target]) -> String {
+    pub(crate) fn done_description(&self, targets: &[Target]) -> String {
         let words = self.description(targets);
         let (verb, rest) = words.split_once(' ').unwrap_or((&words, ""));
         let past = match verb {
@@ -65,7 +65,7 @@ impl IncidentAction {
     }
 
     /// Whether the server can undo it.
-    pub fn can_be_undone(&self) -> bool {
+    pub(crate) fn can_be_undone(&self) -> bool {
         !matches!(self, Self::Resolve | Self::Note(_) | Self::Undo)
     }
 }
@@ -79,7 +79,7 @@ pub struct Target {
 }
 
 /// `#12`, `#12, #13`, `5 incidents`
-pub fn describe_targets(targets: &[Target]) -> String {
+pub(crate) fn describe_targets(targets: &[Target]) -> String {
     match targets.len() {
         0..=3 => targets.iter().map(|it| format!("#{}", it.number)).collect::<Vec<_>>().join(", "),
         many => count(many, "incident"),
@@ -138,7 +138,7 @@ impl ActionQueue {
     }
 
     /// The action to send now; it counts as sent from then on.
-    pub fn next_to_send(&mut self, now: Timestamp) -> Option<QueuedAction> {
+    pub(crate) fn next_to_send(&mut self, now: Timestamp) -> Option<QueuedAction> {
         if self.sent || self.not_before.is_some_and(|at| now < at) {
             return None;
         }
@@ -158,7 +158,7 @@ impl ActionQueue {
     }
 
     /// Keeps the action with this ticket, which could not be sent, for another attempt.
-    pub fn retry_later(&mut self, ticket: u64, now: Timestamp, pause: Duration) {
+    pub(crate) fn retry_later(&mut self, ticket: u64, now: Timestamp, pause: Duration) {
         if let Some(act) = self.queue.front_mut().filter(|act| act.ticket == ticket) {
             act.tries = act.tries.saturating_add(1);
             self.sent = false;
@@ -167,7 +167,7 @@ impl ActionQueue {
     }
 
     /// Removes and returns the last action, if it was never sent.
-    pub fn cancel_last(&mut self) -> Option<QueuedAction> {
+    pub(crate) fn cancel_last(&mut self) -> Option<QueuedAction> {
         let never_sent = |act: &QueuedAction| act.tries == 0;
         let first_is_sent = usize::from(self.sent);
         if self.queue.len() > first_is_sent && self.queue.back().is_some_and(never_sent) {
@@ -178,7 +178,7 @@ impl ActionQueue {
     }
 
     /// The latest unconfirmed action on an incident.
-    pub fn latest_for(&self, number: u64) -> Option<&QueuedAction> {
+    pub(crate) fn latest_for(&self, number: u64) -> Option<&QueuedAction> {
         self.queue.iter().rev().find(|act| act.targets.iter().any(|target| target.number == number))
     }
 }

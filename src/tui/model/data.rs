@@ -15,15 +15,15 @@ use super::service_counts::ServiceCounts;
 use crate::text::{clean, clean_lines};
 
 /// Maximum number of known incidents; the oldest are dropped.
-pub const INCIDENTS_MAX: usize = 50_000;
+pub(crate) const INCIDENTS_MAX: usize = 50_000;
 /// Maximum number of known resolved incidents.
-pub const RESOLVED_MAX: usize = 500;
+pub(crate) const RESOLVED_MAX: usize = 500;
 /// Maximum number of log entries of all incidents.
-pub const LOG_MAX: usize = 1000;
+pub(crate) const LOG_MAX: usize = 1000;
 /// Maximum number of services, and of users on call.
-pub const LISTED_MAX: usize = 2000;
+pub(crate) const LISTED_MAX: usize = 2000;
 /// Minutes for which the number of events is shown.
-pub const MINUTES: usize = 60;
+pub(crate) const MINUTES: usize = 60;
 
 #[derive(Clone, Debug, Default)]
 pub struct Data {

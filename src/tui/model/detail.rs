@@ -14,7 +14,7 @@ use crate::text::{clean, count};
 /// Maximum number of timelines kept; the latest ones stay.
 const KEPT: usize = 64;
 /// Maximum number of lines in a timeline; the latest are kept.
-pub const LINES: usize = 500;
+pub(crate) const LINES: usize = 500;
 
 /// Data that are requested from the server.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -66,7 +66,7 @@ impl Filter {
     }
 
     /// Matches incidents of this service, and of no other whose name contains this one's.
-    pub fn of_service(service: &Reference) -> Self {
+    pub(crate) fn of_service(service: &Reference) -> Self {
         Self { text: format!("-l service={}", service.name), kind: Kind::Service(service.id.clone()) }
     }
 
@@ -92,7 +92,7 @@ impl Filter {
     }
 
     /// Whether it matches a text in lower case; the values of labels are searched in the text.
-    pub fn matches_text(&self, hay: &str) -> bool {
+    pub(crate) fn matches_text(&self, hay: &str) -> bool {
         match &self.kind {
             Kind::All | Kind::Service(_) => true,
             Kind::Text(any) => any.iter().any(|it| it.matches(hay)),
@@ -104,7 +104,7 @@ impl Filter {
 }
 
 /// Score of a fuzzy match; `None`: no match.
-pub fn fuzzy(pattern: &Pattern, hay: &str) -> Option<u32> {
+pub(crate) fn fuzzy(pattern: &Pattern, hay: &str) -> Option<u32> {
     thread_local! {
         // The matcher's scratch memory is some 100 KiB.
         static MATCHER: RefCell<(Matcher, Vec<char>)> =

@@ -178,7 +178,7 @@ impl Incident {
     }
 
     /// What can be copied, with a name that begins with its own letter.
-    pub fn identifiers(&self) -> Vec<(&'static str, String)> {
+    pub(crate) fn identifiers(&self) -> Vec<(&'static str, String)> {
         let mut all = vec![
             ("id", self.id.clone()),
             ("number", self.number.to_string()),

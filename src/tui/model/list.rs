@@ -45,7 +45,7 @@ impl Sort {
 }
 
 /// All known incidents, by number.
-pub type Incidents = BTreeMap<u64, Incident>;
+pub(crate) type Incidents = BTreeMap<u64, Incident>;
 
 #[derive(Clone, Debug, Default)]
 pub struct List {
@@ -193,19 +193,19 @@ impl List {
     }
 
     /// Moves the cursor to a row, or to the last one.
-    pub fn move_to(&mut self, row: usize) {
+    pub(crate) fn move_to(&mut self, row: usize) {
         self.at = row;
         self.clamp_cursor();
         self.extend_range();
     }
 
     /// Scrolls until the cursor is within `height` rows.
-    pub fn scroll(&mut self, height: usize) {
+    pub(crate) fn scroll(&mut self, height: usize) {
         self.offset = super::pane::scroll(self.offset, self.at, height, self.rows.len());
     }
 
     /// Selects or deselects the row under the cursor.
-    pub fn toggle(&mut self) {
+    pub(crate) fn toggle(&mut self) {
         self.range = None;
         if let Some(number) = self.cursor
             && !self.selected.remove(&number)
@@ -215,7 +215,7 @@ impl List {
     }
 
     /// Starts a range selection at the cursor, or ends it.
-    pub fn toggle_range(&mut self) {
+    pub(crate) fn toggle_range(&mut self) {
         self.range = match (self.range.take(), self.cursor) {
             (None, Some(number)) => Some((number, self.selected.clone())),
             _ => None,
@@ -232,7 +232,7 @@ impl List {
     }
 
     /// Selects all rows, or none if all are selected.
-    pub fn toggle_all(&mut self) {
+    pub(crate) fn toggle_all(&mut self) {
         self.range = None;
         if self.selected.len() == self.rows.len() {
             self.selected.clear();

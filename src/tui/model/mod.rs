@@ -1,19 +1,19 @@
 //! Everything that the screen shows, and nothing else: the view is a function of the model.
 
-pub mod action_queue;
-pub mod connection;
-pub mod data;
-pub mod detail;
-pub mod filter;
-pub mod incident;
-pub mod list;
+pub(crate) mod action_queue;
+pub(crate) mod connection;
+pub(crate) mod data;
+pub(crate) mod detail;
+pub(crate) mod filter;
+pub(crate) mod incident;
+pub(crate) mod list;
 pub mod oncall_data;
-pub mod overlay;
-pub mod pane;
+pub(crate) mod overlay;
+pub(crate) mod pane;
 pub mod picker;
 pub mod read;
-pub mod service_counts;
-pub mod settings;
+pub(crate) mod service_counts;
+pub(crate) mod settings;
 
 use pd_base::time::Timestamp;
 use pd_client::times;
@@ -140,7 +140,7 @@ impl Model {
     }
 
     /// The same, with the line breaks of a note.
-    pub fn full_entry_text(&self, line: &data::LogLine) -> String {
+    pub(crate) fn full_entry_text(&self, line: &data::LogLine) -> String {
         self.timed(&line.full_text())
     }
 
@@ -179,7 +179,7 @@ impl Model {
     }
 
     /// Cursor and filter of the current screen; `None` on the incidents screen.
-    pub fn pane(&self) -> Option<&Pane> {
+    pub(crate) fn pane(&self) -> Option<&Pane> {
         match self.screen {
             Screen::Incidents => None,
             Screen::Oncall => Some(&self.oncall),
@@ -190,7 +190,7 @@ impl Model {
         }
     }
 
-    pub fn pane_mut(&mut self) -> Option<&mut Pane> {
+    pub(crate) fn pane_mut(&mut self) -> Option<&mut Pane> {
         match self.screen {
             Screen::Incidents => None,
             Screen::Oncall => Some(&mut self.oncall),
@@ -227,12 +227,12 @@ impl Model {
     }
 
     /// Shows a message in the status line.
-    pub fn show_message(&mut self, text: impl Into<String>) {
+    pub(crate) fn show_message(&mut self, text: impl Into<String>) {
         self.notice = Some(Notice { text: text.into(), is_error: false, at: self.now });
     }
 
     /// Shows an error in the status line.
-    pub fn show_error(&mut self, text: impl Into<String>) {
+    pub(crate) fn show_error(&mut self, text: impl Into<String>) {
         self.notice = Some(Notice { text: text.into(), is_error: true, at: self.now });
     }
 }

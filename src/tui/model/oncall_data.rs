@@ -11,9 +11,9 @@ use super::read::{Reference, time};
 use crate::text::clean;
 
 /// Maximum number of schedules whose shifts are loaded.
-pub const SCHEDULES_MAX: usize = 40;
+pub(crate) const SCHEDULES_MAX: usize = 40;
 /// Maximum number of policies loaded.
-pub const POLICIES_MAX: usize = 100;
+pub(crate) const POLICIES_MAX: usize = 100;
 /// Maximum number of layers of a schedule, levels of a policy, and targets of a level.
 const ROWS_MAX: usize = 30;
 /// Maximum number of shifts in a layer.
@@ -206,7 +206,7 @@ impl Zoom {
     }
 
     /// Whether the range starts at midnight, not at the full hour.
-    pub fn by_days(self) -> bool {
+    pub(crate) fn by_days(self) -> bool {
         self >= Self::Week
     }
 
@@ -250,19 +250,19 @@ pub struct OnCallData {
 
 impl OnCallData {
     /// Scrolls by a quarter of the screen.
-    pub fn scroll(&mut self, by: i64) {
+    pub(crate) fn scroll(&mut self, by: i64) {
         let quarter = i64::try_from(self.zoom.hours()).unwrap_or(24) * 900;
         self.scroll = (self.scroll + by * quarter).clamp(-SCROLL_MAX, SCROLL_MAX);
     }
 
     /// A change of who is on call was reported.
-    pub fn mark_outdated(&mut self) {
+    pub(crate) fn mark_outdated(&mut self) {
         self.outdated = true;
     }
 
     /// The range to load for drawing `view`; `None`: nothing is to be loaded now. It includes as much time on both
     /// sides, so that not every step of scrolling needs a request.
-    pub fn range_to_load(&self, view: TimeRange, now: Timestamp) -> Option<TimeRange> {
+    pub(crate) fn range_to_load(&self, view: TimeRange, now: Timestamp) -> Option<TimeRange> {
         if self.loading.is_some() || self.failed.as_ref().is_some_and(|(_, _, due)| now < *due) {
             return None;
         }
@@ -273,7 +273,7 @@ impl OnCallData {
     }
 
     /// Loading has started.
-    pub fn start_loading(&mut self, window: TimeRange) {
+    pub(crate) fn start_loading(&mut self, window: TimeRange) {
         self.loading = Some(window);
         self.outdated = false;
     }

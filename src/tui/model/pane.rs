@@ -31,7 +31,7 @@ impl Pane {
 
     /// Keeps the cursor on its entry after a change of rows, unless the user has moved it. With `newest`, a cursor at
     /// the top stays there.
-    pub fn restore_cursor(&mut self, ids: &[String], newest: bool) {
+    pub(crate) fn restore_cursor(&mut self, ids: &[String], newest: bool) {
         if let Some((id, at)) = &self.anchor
             && *at == self.at
             && !(newest && self.at == 0)
@@ -44,14 +44,14 @@ impl Pane {
     }
 
     /// Scrolls until the cursor is within `height` of `rows` rows.
-    pub fn scroll(&mut self, height: usize, rows: usize) {
+    pub(crate) fn scroll(&mut self, height: usize, rows: usize) {
         self.at = self.at.min(rows.saturating_sub(1));
         self.offset = scroll(self.offset, self.at, height, rows);
     }
 }
 
 /// The first visible row, so that row `at` is within `height` of `rows`; as close to `offset` as possible.
-pub fn scroll(offset: usize, at: usize, height: usize, rows: usize) -> usize {
+pub(crate) fn scroll(offset: usize, at: usize, height: usize, rows: usize) -> usize {
     let height = height.max(1);
     let first = (at + 1).saturating_sub(height);
     // Without empty rows below the last one.

@@ -10,7 +10,7 @@ use tui_input::backend::crossterm::EventHandler as _;
 use super::filter::fuzzy;
 
 /// Maximum number of characters in an input.
-pub const INPUT_MAX: usize = 200;
+pub(crate) const INPUT_MAX: usize = 200;
 /// Rows per page.
 const PAGE: isize = 10;
 
@@ -33,7 +33,7 @@ impl<T> Picker<T> {
     }
 
     /// Applies the input as a filter.
-    pub fn apply_filter(&mut self) {
+    pub(crate) fn apply_filter(&mut self) {
         self.at = 0;
         let pattern = Pattern::parse(self.input.value(), CaseMatching::Ignore, Normalization::Smart);
         let score = |(place, (text, _)): (usize, &(String, T))| Some((fuzzy(&pattern, text)?, place));
@@ -62,7 +62,7 @@ impl<T> Picker<T> {
     }
 
     /// Adds a text to the input.
-    pub fn paste(&mut self, text: &str) {
+    pub(crate) fn paste(&mut self, text: &str) {
         paste(&mut self.input, text);
         self.apply_filter();
     }
@@ -84,12 +84,12 @@ impl<T> Picker<T> {
 }
 
 /// Edits an input with a key; returns whether the text has changed.
-pub fn edit(input: &mut Input, event: &KeyEvent) -> bool {
+pub(crate) fn edit(input: &mut Input, event: &KeyEvent) -> bool {
     let is_full = input.value().chars().count() >= INPUT_MAX && matches!(event.code, KeyCode::Char(_));
     !is_full && input.handle_event(&Event::Key(*event)).is_some_and(|changed| changed.value)
 }
 
 /// Adds a text at the end of an input.
-pub fn paste(input: &mut Input, text: &str) {
+pub(crate) fn paste(input: &mut Input, text: &str) {
     *input = Input::new(input.value().chars().chain(text.chars()).take(INPUT_MAX).collect());
 }

@@ -22,7 +22,7 @@ impl OpenIncidents {
     }
 
     /// Since when the oldest triggered incident has waited for an acknowledgement.
-    pub fn waiting_since(&self) -> Option<Timestamp> {
+    pub(crate) fn waiting_since(&self) -> Option<Timestamp> {
         self.unacknowledged.first().map(|(at, _)| *at)
     }
 }

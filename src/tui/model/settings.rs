@@ -75,7 +75,7 @@ impl Settings {
     }
 
     /// In the user's time zone.
-    pub fn zoned(&self, at: Timestamp) -> Option<jiff::Zoned> {
+    pub(crate) fn zoned(&self, at: Timestamp) -> Option<jiff::Zoned> {
         Some(jiff::Timestamp::from_millisecond(at.as_millis()).ok()?.to_zoned(self.zone.clone()))
     }
 }

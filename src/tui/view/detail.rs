@@ -10,7 +10,7 @@ use crate::model::Model;
 use crate::model::detail::{Alert, Loaded};
 use crate::text::{age, count, paragraphs, wrap};
 
-pub fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
+pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
     let width = usize::from(width);
     let Some(incident) = model.current() else { return Vec::new() };
     let theme = &model.settings.theme;

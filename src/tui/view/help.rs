@@ -5,7 +5,7 @@ use ratatui::text::{Line, Span};
 use crate::keys::{self, HelpLine};
 use crate::model::Model;
 
-pub fn lines(model: &Model) -> Vec<Line<'static>> {
+pub(crate) fn lines(model: &Model) -> Vec<Line<'static>> {
     let theme = &model.settings.theme;
     let mut lines = Vec::new();
     for (title, keys) in keys::help(&model.settings.keymap) {

@@ -6,7 +6,7 @@ use super::header;
 use crate::model::{Expanded, Focus, Model, Screen};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum SizeClass {
+pub(crate) enum SizeClass {
     /// From 60x15.
     Full,
     /// Only the list.
@@ -16,7 +16,7 @@ pub enum SizeClass {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Layout {
+pub(crate) struct Layout {
     pub class: SizeClass,
     pub area: Rect,
     pub header: Rect,
@@ -42,7 +42,7 @@ const WIDE: u16 = 120;
 /// Minimum height of the body for a timeline below the list.
 const TALL: u16 = 11;
 
-pub fn of(model: &Model) -> Layout {
+pub(crate) fn of(model: &Model) -> Layout {
     let area = Rect::new(0, 0, model.width, model.height);
     let class = match (area.width, area.height) {
         (60.., 15..) => SizeClass::Full,
@@ -151,27 +151,27 @@ fn split(
 }
 
 impl Layout {
-    pub fn has_headings(&self) -> bool {
+    pub(crate) fn has_headings(&self) -> bool {
         self.class == SizeClass::Full
     }
 
     /// The rows of the list, without the headings.
-    pub fn list_area(&self) -> Rect {
+    pub(crate) fn list_area(&self) -> Rect {
         below_headings(self.list, self.has_headings())
     }
 
     /// The rows of another screen, without the headings.
-    pub fn pane_area(&self) -> Rect {
+    pub(crate) fn pane_area(&self) -> Rect {
         below_headings(self.body, self.has_headings() || self.axis)
     }
 
     /// Number of visible rows of the list.
-    pub fn rows(&self) -> u16 {
+    pub(crate) fn rows(&self) -> u16 {
         self.list_area().height
     }
 
     /// Number of visible rows of another screen.
-    pub fn pane_rows(&self) -> u16 {
+    pub(crate) fn pane_rows(&self) -> u16 {
         self.pane_area().height
     }
 }

@@ -1,23 +1,23 @@
 //! Draws the model. Only what is visible is drawn.
 
 mod cells;
-pub mod detail;
+pub(crate) mod detail;
 mod footer;
 mod header;
-pub mod help;
+pub(crate) mod help;
 mod incidents;
-pub mod layout;
+pub(crate) mod layout;
 mod nodes;
-pub mod notifications;
-pub mod oncall;
+pub(crate) mod notifications;
+pub(crate) mod oncall;
 mod overlay;
 mod rate;
 mod rows;
 #[cfg(test)]
 mod screens_tests;
-pub mod services;
+pub(crate) mod services;
 mod story;
-pub mod timeline;
+pub(crate) mod timeline;
 
 use ratatui::Frame;
 

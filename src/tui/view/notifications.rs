@@ -24,7 +24,7 @@ enum Outcome {
 }
 
 /// Whether an entry is about a notification, or about the lack of one.
-pub fn is_about(line: &LogLine) -> bool {
+pub(crate) fn is_about(line: &LogLine) -> bool {
     line.kind == "notify" || reached_nobody(line)
 }
 
@@ -65,7 +65,7 @@ impl Outcome {
 }
 
 /// The filtered entries, the newest first.
-pub fn lines(model: &Model) -> Vec<&LogLine> {
+pub(crate) fn lines(model: &Model) -> Vec<&LogLine> {
     let filter = &model.notifications.filter;
     let lets = |line: &&LogLine| {
         filter.is_empty() || {

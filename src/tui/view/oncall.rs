@@ -15,7 +15,7 @@ mod bars;
 mod chart;
 mod schedule;
 
-pub use bars::view_window;
+pub(crate) use bars::view_window;
 pub(super) use chart::status_text;
 
 pub(super) fn ids(model: &Model) -> Vec<String> {
@@ -26,7 +26,7 @@ pub(super) fn ids(model: &Model) -> Vec<String> {
 }
 
 /// Id of the schedule in the row under the cursor.
-pub fn schedule_here(model: &Model) -> Option<String> {
+pub(crate) fn schedule_here(model: &Model) -> Option<String> {
     chart::all(model).into_iter().nth(model.oncall.at)?.schedule
 }
 

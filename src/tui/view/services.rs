@@ -20,7 +20,7 @@ const EMPTY: &str = "no services: write them into a file and `pd apply -f FILE`;
 const HOUR: usize = 60;
 
 /// The filtered services, those with problems first.
-pub fn sorted(model: &Model) -> Vec<&Service> {
+pub(crate) fn sorted(model: &Model) -> Vec<&Service> {
     let filter = model.filter();
     let text = |it: &Service| {
         format!("{} {} {} {}", it.name, it.status, it.policy.name, names(&it.teams)).to_lowercase()

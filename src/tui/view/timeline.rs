@@ -13,7 +13,7 @@ use crate::text::paragraphs;
 use crate::theme::Theme;
 
 /// All lines, wrapped to a width.
-pub fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
+pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
     let faint = |text: &str| vec![Line::from(Span::styled(format!(" {text}"), model.settings.theme.faint))];
     let Some(incident) = model.current() else { return Vec::new() };
     match model.timelines.get(incident.number) {

@@ -41,7 +41,7 @@ use crate::cassandra::{OpenError, Store};
 use crate::journal::Error;
 
 /// The age at which the index is updated before a query.
-pub const FRESH: Duration = Duration::from_secs(1);
+pub(crate) const FRESH: Duration = Duration::from_secs(1);
 
 /// Concurrent statements.
 const AT_ONCE: usize = 16;

@@ -13,7 +13,7 @@ use crate::text::width;
 use crate::theme::ThemeName;
 
 /// The visible range: a sixth of it is in the past, unless it is scrolled.
-pub fn view_window(model: &Model) -> TimeRange {
+pub(crate) fn view_window(model: &Model) -> TimeRange {
     let zoom = model.oncall_data.zoom;
     let shift = model.oncall_data.scroll - i64::try_from(zoom.length().as_secs() / 6).unwrap_or(0);
     let at = Timestamp::from_millis(model.now.as_millis().saturating_add(shift * 1000));

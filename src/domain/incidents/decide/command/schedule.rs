@@ -191,7 +191,7 @@ fn check_restriction(path: &str, restriction: Restriction, errors: &mut Errors) 
 impl ScheduleChange {
     /// Merges changed layers into the existing ones. Existing layers keep their place, even if omitted; new ones go on
     /// top. Drops layers that were withdrawn before they began, or ended more than 400 days ago.
-    pub fn merge_layers(
+    pub(crate) fn merge_layers(
         old: &[Layer],
         layers: Vec<LayerFields>,
         mut fresh: impl Iterator<Item = LayerId>,
