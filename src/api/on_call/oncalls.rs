@@ -40,7 +40,7 @@ impl OnCallCache {
     }
 
     fn keep(&self, kept: CacheEntry) {
-        if (1..=CACHED_SHIFTS_MAX).contains(&kept.rendered.len()) {
+        if (1..=CACHED_SHIFTS_MAX).contains(&kept.rendered.shift_count()) {
             let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             all.push_front(kept);
             all.truncate(CACHED_RANGES_MAX);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::access::Access::Observe;
-use pd_domain::analysis::simulation::{SimulatedMessage, SimulatedStep, Simulation, simulate_while as run};
+use pd_domain::analysis::simulation::{SimulatedMessage, SimulatedStep, Simulation, simulate as run};
 use pd_wire::rest::analysis as wire;
 
 use super::enqueue::with_real_key;

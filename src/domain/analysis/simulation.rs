@@ -87,23 +87,11 @@ pub struct TooManySteps;
 /// Simulates `event` at its time of acceptance, or at `now` if that is later, provided that nobody acts and messages
 /// can be sent by these channels. Until then only its own incident, if it is already open, and maintenance windows
 /// continue; all other incidents stay as they are. What earlier messages hold back counts, as `notify` has it.
-///
-/// # Errors
-/// [`TooManySteps`] before the event.
-pub fn simulate(
-    (state, notify): (&State, &notify::state::State),
-    event: &Event,
-    now: Timestamp,
-    channels: &BTreeSet<Channel>,
-) -> Result<Simulation, TooManySteps> {
-    simulate_while((state, notify), event, now, channels, &|| true)
-}
-
-/// As [`simulate`], but only as long as `goes_on` returns `true`. It is called before each step.
+/// `goes_on` is asked before each step.
 ///
 /// # Errors
 /// [`TooManySteps`] before the event, or `goes_on` returned `false`.
-pub fn simulate_while(
+pub fn simulate(
     (state, notify): (&State, &notify::state::State),
     event: &Event,
     now: Timestamp,

@@ -137,13 +137,8 @@ impl ShiftCache {
             && self.known_schedules.ptr_eq(&state.schedules)
     }
 
-    /// Number of cached shifts.
-    pub fn len(&self) -> usize {
+    pub fn shift_count(&self) -> usize {
         self.cached.values().map(|shifts| shifts.shifts.len()).sum()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
     }
 
     /// How often a schedule was rendered.

@@ -53,10 +53,6 @@ impl Drills {
         Arc::clone(&self.known.borrow())
     }
 
-    pub fn running(&self) -> Option<Drill> {
-        self.known.borrow().iter().find(|drill| drill.ended_at.is_none()).cloned()
-    }
-
     /// All kinds of drills, and why they cannot start now.
     pub async fn kinds(&self) -> Result<Vec<DrillKind>, DrillError> {
         let (reply, answer) = oneshot::channel();

@@ -24,11 +24,6 @@ pub struct Frozen {
 }
 
 impl Pane {
-    /// Moves the cursor within `rows` rows.
-    pub fn move_by(&mut self, by: isize, rows: usize) {
-        self.at = self.at.saturating_add_signed(by).min(rows.saturating_sub(1));
-    }
-
     /// Keeps the cursor on its entry after a change of rows, unless the user has moved it. With `newest`, a cursor at
     /// the top stays there.
     pub(crate) fn restore_cursor(&mut self, ids: &[String], newest: bool) {

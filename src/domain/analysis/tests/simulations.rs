@@ -32,7 +32,7 @@ fn check_in(
     };
     event.accepted_at = START.plus(duration(at).unwrap());
     let channels: BTreeSet<Channel> = channels.iter().copied().collect();
-    let found = simulate((&world.state, notify), &event, world.now, &channels).unwrap();
+    let found = simulate((&world.state, notify), &event, world.now, &channels, &|| true).unwrap();
     let told: Vec<String> = found
         .plan
         .iter()

@@ -19,7 +19,6 @@ use crate::journal::{
 /// The store's log grows until this is dropped.
 #[derive(Debug)]
 pub struct ReadOnlyStore {
-    path: PathBuf,
     journals: JournalStates,
     /// In a transaction that began when the store was opened. Locked only during a read.
     conn: Mutex<Connection>,
@@ -34,11 +33,7 @@ impl ReadOnlyStore {
         conn.execute_batch("BEGIN").map_err(failed)?;
         let logs = tables::load_journals(&conn).map_err(failed)?;
         let logs = logs.map_err(|reason| OpenError::Damaged { path: path.to_owned(), reason })?;
-        Ok(Self { path: path.to_owned(), journals: logs, conn: Mutex::new(conn) })
-    }
-
-    pub fn path(&self) -> &Path {
-        &self.path
+        Ok(Self { journals: logs, conn: Mutex::new(conn) })
     }
 
     /// Copies the store, as of this moment, into the new file `to`, synced and checked. Blocks.
