@@ -228,7 +228,7 @@ fn create_private_dir(folder: &Path) -> Result<(), Error> {
 }
 
 fn sync_dir(folder: &Path) -> Result<(), Error> {
-    private_file::sync_dir(folder).map_err(|reason| Error::Disk { path: folder.to_path_buf(), reason })
+    pd_base::disk::sync_dir(folder).map_err(|reason| Error::Disk { path: folder.to_path_buf(), reason })
 }
 
 #[cfg(test)]
