@@ -12,8 +12,7 @@ use strum::{IntoStaticStr, VariantArray};
 use super::cron::Cron;
 use super::event::EventAddress;
 use super::id::{HeartbeatId, ObjectId, ServiceId};
-use super::incidents::state::State;
-use super::incidents::table::{Object, Table};
+use super::incidents::table::{Object, object_fields};
 use super::service::RoutingKey;
 
 /// Longer details are cut.
@@ -56,31 +55,10 @@ pub struct Heartbeat {
 }
 
 impl Object for Heartbeat {
-    const KIND: Kind = Kind::Heartbeat;
-    type Id = HeartbeatId;
-
-    fn id(&self) -> HeartbeatId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::Heartbeat, id: HeartbeatId, name: name, table: heartbeats);
 
     fn references(&self) -> Vec<ObjectId> {
         vec![self.service.object_id()]
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.heartbeats
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.heartbeats
     }
 }
 

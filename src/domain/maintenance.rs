@@ -13,8 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::expression::Condition;
 use super::id::{MaintenanceWindowId, ObjectId, ServiceId};
 use super::incident::Agent;
-use super::incidents::state::State;
-use super::incidents::table::{Object, Table};
+use super::incidents::table::{Object, object_fields};
 
 /// Limit for weekly windows, so that two occurrences never overlap.
 pub(crate) const WEEKLY_DURATION_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -41,31 +40,10 @@ pub struct MaintenanceWindow {
 }
 
 impl Object for MaintenanceWindow {
-    const KIND: Kind = Kind::Window;
-    type Id = MaintenanceWindowId;
-
-    fn id(&self) -> MaintenanceWindowId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.description
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::Window, id: MaintenanceWindowId, name: description, table: windows);
 
     fn references(&self) -> Vec<ObjectId> {
         self.services.iter().map(|id| id.object_id()).collect()
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.windows
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.windows
     }
 }
 

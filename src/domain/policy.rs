@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
 use super::id::{EscalationRuleId, ObjectId, PolicyId, ScheduleId, UserId};
-use super::incidents::state::State;
-use super::incidents::table::{Object, Table};
+use super::incidents::table::{Object, object_fields};
 
 /// An ordered list of levels.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -29,20 +28,7 @@ pub struct EscalationPolicy {
 }
 
 impl Object for EscalationPolicy {
-    const KIND: Kind = Kind::Policy;
-    type Id = PolicyId;
-
-    fn id(&self) -> PolicyId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::Policy, id: PolicyId, name: name, table: policies);
 
     fn references(&self) -> Vec<ObjectId> {
         let target = |target: &Target| match target {
@@ -51,14 +37,6 @@ impl Object for EscalationPolicy {
         };
         let channels = self.rules.iter().flat_map(|rule| &rule.channels).copied();
         self.rules.iter().flat_map(|rule| &rule.targets).map(target).chain(channels).collect()
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.policies
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.policies
     }
 }
 

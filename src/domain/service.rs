@@ -16,8 +16,7 @@ use strum::VariantArray;
 use super::desired::fold_name;
 use super::event::Severity;
 use super::id::{IntegrationId, ObjectId, PolicyId, ServiceId};
-use super::incidents::state::State;
-use super::incidents::table::{Object, Table};
+use super::incidents::table::{Object, object_fields};
 use super::sealed::{Sealed, SealedKey};
 use super::support_hours::{self, ScheduledAction, SupportHours, UrgencyChange};
 use super::user::Urgency;
@@ -65,33 +64,12 @@ pub struct Service {
 }
 
 impl Object for Service {
-    const KIND: Kind = Kind::Service;
-    type Id = ServiceId;
-
-    fn id(&self) -> ServiceId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::Service, id: ServiceId, name: name, table: services);
 
     /// Includes its integrations, because alerts refer only to these.
     fn references(&self) -> Vec<ObjectId> {
         let integrations = self.integrations.iter().map(|integration| integration.id.object_id());
         integrations.chain([self.escalation_policy.object_id()]).collect()
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.services
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.services
     }
 }
 

@@ -11,8 +11,7 @@ use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
 use super::id::{ObjectId, PolicyId, ScheduleId, TeamId, UserId};
-use super::incidents::state::State;
-use super::incidents::table::{Object, Table};
+use super::incidents::table::{Object, object_fields};
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Team {
@@ -33,33 +32,12 @@ pub struct Team {
 }
 
 impl Object for Team {
-    const KIND: Kind = Kind::Team;
-    type Id = TeamId;
-
-    fn id(&self) -> TeamId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::Team, id: TeamId, name: name, table: teams);
 
     fn references(&self) -> Vec<ObjectId> {
         let members = self.members.iter().map(|member| member.user.object_id());
         let policies = self.policies.iter().map(|id| id.object_id());
         members.chain(policies).chain(self.schedules.iter().map(|id| id.object_id())).collect()
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.teams
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.teams
     }
 }
 

@@ -14,7 +14,7 @@ use super::id::{ObjectId, TeamId};
 use super::incident::Incident;
 use super::incident_event::EventType;
 use super::incidents::state::{State, StoredObject};
-use super::incidents::table::{Object, ObjectRules, Table};
+use super::incidents::table::{Object, ObjectRules, object_fields};
 use super::subscriber::{Endpoint, Subscriber};
 use super::user::{ContactHealth, NOTICES_FORMAT};
 
@@ -60,31 +60,10 @@ impl TeamChannel {
 }
 
 impl Object for TeamChannel {
-    const KIND: Kind = Kind::TeamChannel;
-    type Id = ObjectId;
-
-    fn id(&self) -> ObjectId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::TeamChannel, id: ObjectId, name: name, table: team_channels);
 
     fn references(&self) -> Vec<ObjectId> {
         Vec::new()
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.team_channels
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.team_channels
     }
 }
 

@@ -7,8 +7,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::id::{ObjectId, TokenId, UserId};
-use super::incidents::state::State;
-use super::incidents::table::{Object, Table};
+use super::incidents::table::{Object, object_fields};
 use super::user::Role;
 
 /// An API token. The token itself, 20 base62 characters, is shown once and never stored.
@@ -30,20 +29,7 @@ pub struct Token {
 }
 
 impl Object for Token {
-    const KIND: Kind = Kind::Token;
-    type Id = TokenId;
-
-    fn id(&self) -> TokenId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.label
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::Token, id: TokenId, name: label, table: tokens);
 
     fn unique_key(&self) -> Option<&Arc<str>> {
         Some(&self.sha256)
@@ -51,14 +37,6 @@ impl Object for Token {
 
     fn references(&self) -> Vec<ObjectId> {
         self.user.iter().map(|id| id.object_id()).collect()
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.tokens
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.tokens
     }
 }
 

@@ -12,8 +12,7 @@ use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 
 use super::id::{ContactMethodId, NotificationRuleId, ObjectId, UserId};
-use super::incidents::state::State;
-use super::incidents::table::{Object, Table};
+use super::incidents::table::{Object, object_fields};
 use super::sealed::{Sealed, SealedKey};
 
 /// A person who can be paged and respond.
@@ -41,20 +40,7 @@ pub struct User {
 }
 
 impl Object for User {
-    const KIND: Kind = Kind::User;
-    type Id = UserId;
-
-    fn id(&self) -> UserId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::User, id: UserId, name: name, table: users);
 
     /// The e-mail address, regardless of case.
     fn unique_key(&self) -> Option<&Arc<str>> {
@@ -63,14 +49,6 @@ impl Object for User {
 
     fn references(&self) -> Vec<ObjectId> {
         Vec::new()
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.users
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.users
     }
 }
 

@@ -12,7 +12,7 @@ use super::id::{ObjectId, ServiceId, TeamId};
 use super::incident::Incident;
 use super::incident_event::EventType;
 use super::incidents::state::{State, StoredObject};
-use super::incidents::table::{Object, ObjectRules, Table};
+use super::incidents::table::{Object, ObjectRules, object_fields};
 use super::subscriber::{Endpoint, Subscriber};
 
 /// Maximum number for the same service, for the same team, and for the account, as in PagerDuty.
@@ -80,31 +80,10 @@ impl Scope {
 }
 
 impl Object for WebhookSubscription {
-    const KIND: Kind = Kind::Webhook;
-    type Id = ObjectId;
-
-    fn id(&self) -> ObjectId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.description
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::Webhook, id: ObjectId, name: description, table: webhooks);
 
     fn references(&self) -> Vec<ObjectId> {
         self.scope.object().into_iter().collect()
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.webhooks
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.webhooks
     }
 }
 

@@ -15,7 +15,7 @@ use super::id::{ObjectId, ServiceId, TeamId};
 use super::incident::Incident;
 use super::incident_event::EventType;
 use super::incidents::state::{State, StoredObject};
-use super::incidents::table::{Object, ObjectRules, Table};
+use super::incidents::table::{Object, ObjectRules, object_fields};
 use super::subscriber::{Endpoint, Subscriber};
 
 const COUNT_MAX: usize = 2_000;
@@ -52,31 +52,10 @@ impl Forward {
 }
 
 impl Object for Forward {
-    const KIND: Kind = Kind::Forward;
-    type Id = ObjectId;
-
-    fn id(&self) -> ObjectId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::Forward, id: ObjectId, name: name, table: forwards);
 
     fn references(&self) -> Vec<ObjectId> {
         vec![self.service.object_id()]
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.forwards
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.forwards
     }
 }
 

@@ -44,6 +44,37 @@ pub trait Object: Clone + 'static {
     fn table_mut(state: &mut State) -> &mut Table<Self>;
 }
 
+/// The parts of an [`Object`] that only name a field: of the object, and of the state for its table.
+macro_rules! object_fields {
+    ($kind:expr, id: $id:ty, name: $name:ident, table: $table:ident) => {
+        const KIND: Kind = $kind;
+        type Id = $id;
+
+        fn id(&self) -> $id {
+            self.id
+        }
+
+        fn name(&self) -> &str {
+            &self.$name
+        }
+
+        fn created_at(&self) -> pd_base::time::Timestamp {
+            self.created_at
+        }
+
+        fn table(state: &$crate::incidents::state::State) -> &$crate::incidents::table::Table<Self> {
+            &state.$table
+        }
+
+        fn table_mut(
+            state: &mut $crate::incidents::state::State,
+        ) -> &mut $crate::incidents::table::Table<Self> {
+            &mut state.$table
+        }
+    };
+}
+pub(crate) use object_fields;
+
 /// The rules of an object whose kind has no facts and operations of its own. Unique keys and references are checked for
 /// all such kinds alike.
 pub(crate) trait ObjectRules: AnyObject {

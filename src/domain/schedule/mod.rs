@@ -38,7 +38,7 @@ use serde::{Deserialize, Serialize};
 
 use super::id::{CalendarId, FeedId, LayerId, ObjectId, OverrideId, ScheduleId, UserId};
 use super::incidents::state::State;
-use super::incidents::table::{Object, Table};
+use super::incidents::table::{Object, Table, object_fields};
 
 pub use all_absent::LayerAbsence;
 pub use resolved_schedule::{
@@ -68,32 +68,11 @@ pub struct Schedule {
 }
 
 impl Object for Schedule {
-    const KIND: Kind = Kind::Schedule;
-    type Id = ScheduleId;
-
-    fn id(&self) -> ScheduleId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::Schedule, id: ScheduleId, name: name, table: schedules);
 
     fn references(&self) -> Vec<ObjectId> {
         let layers = self.layers.iter().flat_map(|layer| &layer.users).map(|id| id.object_id());
         layers.chain(self.overrides.iter().map(|entry| entry.user.object_id())).collect()
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.schedules
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.schedules
     }
 }
 
@@ -268,31 +247,10 @@ pub struct Calendar {
 }
 
 impl Object for Calendar {
-    const KIND: Kind = Kind::Calendar;
-    type Id = CalendarId;
-
-    fn id(&self) -> CalendarId {
-        self.id
-    }
-
-    fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn created_at(&self) -> Timestamp {
-        self.created_at
-    }
+    object_fields!(Kind::Calendar, id: CalendarId, name: name, table: calendars);
 
     fn references(&self) -> Vec<ObjectId> {
         self.users.iter().map(|id| id.object_id()).collect()
-    }
-
-    fn table(state: &State) -> &Table<Self> {
-        &state.calendars
-    }
-
-    fn table_mut(state: &mut State) -> &mut Table<Self> {
-        &mut state.calendars
     }
 }
 
