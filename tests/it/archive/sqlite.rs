@@ -9,7 +9,7 @@ use pd_kit::archived::{Closed, event, key};
 use pd_kit::memory::archive::MemoryArchive;
 use pd_store::archive::{Archive, Filter};
 use pd_store::journal::{Error, FailureKind};
-use pd_store::sqlite::archive::{OpenError, SqliteArchive};
+use pd_store::sqlite::archive::{OpenError, SqliteArchive, copy_file};
 
 use super::open;
 
@@ -63,9 +63,9 @@ async fn a_backup_is_a_whole_archive() {
     let archive = open(folder.path());
     archive.put((1..200).map(|n| Closed::new(n, 0).build()).collect()).await.unwrap();
     let copies = tempfile::tempdir().unwrap();
-    let path = copies.path().join("archive.db");
-    archive.backup_to(&path).await.unwrap();
-    assert!(matches!(archive.backup_to(&path).await, Err(Error::Invalid(_))));
+    let (from, path) = (folder.path().join("archive.db"), copies.path().join("archive.db"));
+    copy_file(&from, &path).unwrap();
+    assert!(matches!(copy_file(&from, &path), Err(Error::Invalid(_))));
     archive.put(vec![Closed::new(200, 0).build()]).await.unwrap();
     assert_eq!(open(copies.path()).count(&Filter::default()).await.unwrap(), 199);
     assert_eq!(archive.count(&Filter::default()).await.unwrap(), 200);

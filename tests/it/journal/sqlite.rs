@@ -94,8 +94,8 @@ async fn a_copy_of_the_open_files_recovers() {
 #[tokio::test]
 async fn a_backup_holds_one_moment() {
     let folder = tempfile::tempdir().unwrap();
-    let store = open(&folder.path().join("pd.db"), Options::default());
-    let to = folder.path().join("backup.db");
+    let (from, to) = (folder.path().join("pd.db"), folder.path().join("backup.db"));
+    let store = open(&from, Options::default());
     let store = Arc::new(store);
     let shared: Arc<dyn JournalStore> = store.clone();
     populate(&shared).await;
@@ -113,9 +113,11 @@ async fn a_backup_holds_one_moment() {
             );
         }
     };
-    let (copied, ()) = tokio::join!(store.backup_to(&to), beside);
-    copied.unwrap();
-    assert!(matches!(store.backup_to(&to).await, Err(BackupError::Exists(_))));
+    let paths = (from.clone(), to.clone());
+    let (copied, ()) =
+        tokio::join!(tokio::task::spawn_blocking(move || copy_file(&paths.0, &paths.1)), beside);
+    copied.unwrap().unwrap();
+    assert!(matches!(copy_file(&from, &to), Err(BackupError::Exists(_))));
     let copy = journal(open(&to, Options::default()));
     let held = copy.extent(&journal_name("big")).await.unwrap();
     assert!((40..=60).contains(&held.next.0) && held.bytes == held.next.0 << 20, "{held:?}");

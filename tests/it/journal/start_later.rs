@@ -77,7 +77,7 @@ async fn a_journal_in_a_file_may_begin_later() {
     let begin = async |log: &JournalName, first| store.begin_at(log, Seq(first)).await;
     check(&store, begin, async || {
         let copy = folder.path().join("copy.db");
-        store.backup_to(&copy).await.unwrap();
+        pd_store::sqlite::journal::copy_file(&path, &copy).unwrap();
         let reopened: SqliteStore = open(&copy, Options::default());
         Arc::new(reopened) as Arc<dyn JournalStore>
     })

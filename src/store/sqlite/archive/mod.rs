@@ -8,7 +8,7 @@ mod writer;
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -47,7 +47,6 @@ const CALL_MAX: Duration = Duration::from_secs(30);
 /// An archive in an SQLite file. Dropping it ends its threads, after they have finished what they are doing.
 #[derive(Debug)]
 pub struct SqliteArchive {
-    path: PathBuf,
     clock: SharedClock,
     /// Taken when dropped: the threads end without their queues.
     senders: Option<Senders>,
@@ -86,14 +85,7 @@ impl SqliteArchive {
             threads.push(spawn("archive-reader", move || sqlite::run_queries(&connection, &waiting))?);
         }
         let senders = Some(Senders { jobs, reads });
-        Ok(Self { path: path.to_owned(), clock, senders, index, threads, _lock: lock })
-    }
-
-    /// Copies the archive, as of one moment, to `path`, synced, while it stays in use. The file must not exist.
-    pub async fn backup_to(&self, path: &Path) -> Result<(), Error> {
-        let (from, to) = (self.path.clone(), path.to_owned());
-        let copied = tokio::task::spawn_blocking(move || copy_file(&from, &to)).await;
-        copied.unwrap_or_else(|ended| Err(Error::unavailable(ended, FailureKind::Unknown)))
+        Ok(Self { clock, senders, index, threads, _lock: lock })
     }
 
     async fn write(&self, work: Work) -> Result<u64, Error> {
@@ -230,8 +222,7 @@ fn spawn(name: &str, run: impl FnOnce() + Send + 'static) -> Result<JoinHandle<(
     std::thread::Builder::new().name(name.to_owned()).spawn(run).map_err(OpenError::Thread)
 }
 
-/// Copies the archive in the file `from`, which another process may have open, like [`SqliteArchive::backup_to`].
-/// Blocks.
+/// Copies the archive in the file `from`, which may be in use, as of one moment, into the new file `to`, synced. Blocks.
 pub fn copy_file(from: &Path, to: &Path) -> Result<(), Error> {
     if to.exists() {
         return Err(Error::Invalid(format!("`{}` exists already", to.display())));

@@ -8,9 +8,8 @@ use std::time::Duration;
 use pd_base::disk;
 use rusqlite::Connection;
 use rusqlite::backup::{Backup, StepResult};
-use tokio::sync::oneshot;
 
-use super::{SqliteStore, open};
+use super::open;
 
 /// Pages copied in one step: 4 MiB.
 const STEP_PAGES: i32 = (4 << 20) / super::PAGE_BYTES as i32;
@@ -29,26 +28,10 @@ pub enum BackupError {
     /// The copy was read back and is damaged; it was removed.
     #[error("the copy in {path} is damaged: {reason}")]
     Damaged { path: PathBuf, reason: String },
-    /// The copying thread has panicked.
-    #[error("the copy was not finished")]
-    Stopped,
 }
 
-impl SqliteStore {
-    /// Copies the store, as of one moment, into the new file `to`, which is synced and checked before it appears under
-    /// that name. Writes continue meanwhile; the log cannot restart until the copy is done.
-    pub async fn backup_to(&self, to: impl AsRef<Path>) -> Result<(), BackupError> {
-        let (from, to) = (self.path.clone(), to.as_ref().to_owned());
-        let (reply, answer) = oneshot::channel();
-        let io = { |source| BackupError::Io { path: to.clone(), source } };
-        let thread = std::thread::Builder::new().name("pd-backup".to_owned());
-        let destination = to.clone();
-        thread.spawn(move || drop(reply.send(copy_file(&from, &destination)))).map_err(io)?;
-        answer.await.map_err(|_| BackupError::Stopped)?
-    }
-}
-
-/// Copies the store in `from`, which another process may have open, like [`SqliteStore::backup_to`]. Blocks.
+/// Copies the store in `from`, as of one moment, into the new file `to`, which is synced and checked before it appears
+/// under that name. Blocks. A server may write meanwhile; its log cannot restart until the copy is done.
 pub fn copy_file(from: &Path, to: &Path) -> Result<(), BackupError> {
     let failed = |source| BackupError::Sqlite { path: to.to_owned(), source };
     let source = open::read_only(from).map_err(failed)?;

@@ -1,6 +1,6 @@
 //! Read-only access to a store, as of one moment, while another process may have it open.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use async_trait::async_trait;
 use bytes::Bytes;
