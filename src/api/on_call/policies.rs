@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::{EscalationRuleFields, Operation, PolicyChange};
 use pd_domain::id::{EscalationRuleId, PolicyId, UserId};
 use pd_domain::policy::{EscalationPolicy, Strategy, Target};
@@ -17,19 +16,14 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{contains, id_of, ids_of, variant_of};
 use crate::rest::listing::{Filter, Order};
-use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
 use crate::view::View;
 
 const DELAY_DEFAULT: Duration = Duration::from_secs(30 * 60);
 
 pub(crate) fn routes() -> Routes {
-    Routes::default()
-        .get("/escalation_policies", Observe, list::<EscalationPolicy>)
-        .post("/escalation_policies", Configure, create::<EscalationPolicy>)
-        .get("/escalation_policies/{id}", Observe, get::<EscalationPolicy>)
-        .put("/escalation_policies/{id}", Configure, update::<EscalationPolicy>)
-        .delete("/escalation_policies/{id}", Configure, delete::<EscalationPolicy>)
+    resource::routes::<EscalationPolicy>("/escalation_policies", "/escalation_policies/{id}")
 }
 
 impl Resource for EscalationPolicy {

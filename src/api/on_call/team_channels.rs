@@ -4,7 +4,7 @@ use axum::extract::Path;
 use http::StatusCode;
 use pd_base::kind::Kind;
 use pd_channels::check_team_address;
-use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::access::Access::Configure;
 use pd_domain::command::Operation;
 use pd_domain::id::ObjectId;
 use pd_domain::privacy::placeholder_id;
@@ -22,18 +22,16 @@ use crate::rest::error::{Error, Reply};
 use crate::rest::fields::contains;
 use crate::rest::listing::Filter;
 use crate::rest::reply;
-use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
 use crate::view::{View, health};
 
 pub(crate) fn routes() -> Routes {
-    Routes::default()
-        .get("/team_channels", Observe, list::<TeamChannel>)
-        .post("/team_channels", Configure, create::<TeamChannel>)
-        .get("/team_channels/{id}", Observe, get::<TeamChannel>)
-        .put("/team_channels/{id}", Configure, update::<TeamChannel>)
-        .delete("/team_channels/{id}", Configure, delete::<TeamChannel>)
-        .post("/team_channels/{id}/test_messages", Configure, test)
+    resource::routes::<TeamChannel>("/team_channels", "/team_channels/{id}").post(
+        "/team_channels/{id}/test_messages",
+        Configure,
+        test,
+    )
 }
 
 impl Resource for TeamChannel {

@@ -1,6 +1,7 @@
 //! What clients can do with every kind of configuration object: list, get, create, update and delete.
 
 use axum::extract::Path;
+use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
 use pd_domain::incidents::table::Object;
 use pd_wire::rest::envelope::{Named, One};
@@ -12,6 +13,7 @@ use super::context::RequestContext;
 use super::error::{Error, Reply};
 use super::listing::{Filter, Order, list_page};
 use super::reply;
+use crate::routes::Routes;
 use crate::view::View;
 
 /// A kind of object that clients can read and delete.
@@ -44,6 +46,16 @@ pub(crate) trait Editable: Resource {
 
     /// `old`: the object to change; `None`: a new one.
     fn edit(cx: &RequestContext, old: Option<&Self>, body: Self::Body) -> Result<Operation, Error>;
+}
+
+/// The routes of a kind that everybody may read and managers may change.
+pub(crate) fn routes<T: Editable>(all: &'static str, one: &'static str) -> Routes {
+    Routes::default()
+        .get(all, Observe, list::<T>)
+        .post(all, Configure, create::<T>)
+        .get(one, Observe, get::<T>)
+        .put(one, Configure, update::<T>)
+        .delete(one, Configure, delete::<T>)
 }
 
 pub(crate) async fn list<T: Resource>(cx: RequestContext) -> Reply {

@@ -1,7 +1,6 @@
 //! `/forwards`: an addition of `pd`.
 
 use pd_base::kind::Kind;
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
 use pd_domain::format::MOVING_IN;
 use pd_domain::forward::Forward;
@@ -17,17 +16,12 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::contains;
 use crate::rest::listing::Filter;
-use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
 use crate::view::View;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default()
-        .get("/forwards", Observe, list::<Forward>)
-        .post("/forwards", Configure, create::<Forward>)
-        .get("/forwards/{id}", Observe, get::<Forward>)
-        .put("/forwards/{id}", Configure, update::<Forward>)
-        .delete("/forwards/{id}", Configure, delete::<Forward>)
+    resource::routes::<Forward>("/forwards", "/forwards/{id}")
 }
 
 impl Resource for Forward {

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
 use pd_domain::format::MOVING_IN;
 use pd_domain::heartbeat::{Health, Heartbeat, HeartbeatChange, LastPing, NewHeartbeat, PingKind};
@@ -17,17 +16,12 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{contains, id_of, timeout};
 use crate::rest::listing::Filter;
-use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
 use crate::view::View;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default()
-        .get("/heartbeats", Observe, list::<Heartbeat>)
-        .post("/heartbeats", Configure, create::<Heartbeat>)
-        .get("/heartbeats/{id}", Observe, get::<Heartbeat>)
-        .put("/heartbeats/{id}", Configure, update::<Heartbeat>)
-        .delete("/heartbeats/{id}", Configure, delete::<Heartbeat>)
+    resource::routes::<Heartbeat>("/heartbeats", "/heartbeats/{id}")
 }
 
 impl Resource for Heartbeat {

@@ -19,7 +19,6 @@ pub(crate) mod webhooks;
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::time::Timestamp;
-use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::{Operation, ServiceChange};
 use pd_domain::id::ServiceId;
 use pd_domain::incidents::state::State;
@@ -34,15 +33,10 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{contains, id_of, timeout};
 use crate::rest::listing::{Filter, Order};
-use crate::rest::resource::{Editable, Resource, create, delete, get, list, update};
+use crate::rest::resource::{self, Editable, Resource};
 
 pub(super) fn routes() -> Routes {
-    Routes::default()
-        .get("/services", Observe, list::<Service>)
-        .post("/services", Configure, create::<Service>)
-        .get("/services/{id}", Observe, get::<Service>)
-        .put("/services/{id}", Configure, update::<Service>)
-        .delete("/services/{id}", Configure, delete::<Service>)
+    resource::routes::<Service>("/services", "/services/{id}")
 }
 
 impl Resource for Service {
