@@ -19,7 +19,6 @@ pub mod events;
 mod http;
 pub mod incidents;
 pub mod names;
-mod pages;
 mod pd_only;
 mod private_file;
 mod response;

@@ -12,8 +12,9 @@ use serde_json::Value;
 
 use super::error::Error;
 use super::http::{Client, Request, Response};
-use super::pages;
 
+/// The API's limit.
+const PAGE_SIZE: usize = 100;
 /// Maximum number of items of a whole list, which only an error would reach.
 const ALL_MAX: usize = 10_000;
 
@@ -139,8 +140,24 @@ impl Client {
         key: &str,
         limit: usize,
     ) -> Result<Listed<T>, Error> {
-        let listed = pages::list(self, request, key, limit).await?;
-        Ok(Listed { items: self.read_each(listed.items)?, more: listed.more })
+        let mut items = Vec::new();
+        loop {
+            let wanted = (limit - items.len()).min(PAGE_SIZE);
+            let page =
+                request.clone().with("limit", wanted.to_string()).with("offset", items.len().to_string());
+            let response = self.send(&page).await?;
+            let mut body: Value = response.json()?;
+            let Some(Value::Array(page)) = body.get_mut(key).map(Value::take) else {
+                return Err(response.invalid(format!("it has no list called `{key}`")));
+            };
+            // An empty page would be requested again forever.
+            let is_empty = page.is_empty();
+            items.extend(page.into_iter().take(wanted));
+            let more = body.get("more").and_then(Value::as_bool).unwrap_or(false);
+            if !more || is_empty || items.len() >= limit {
+                return Ok(Listed { items: self.read_each(items)?, more });
+            }
+        }
     }
 
     /// All items of a list with pages.
