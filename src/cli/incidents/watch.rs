@@ -172,7 +172,7 @@ impl IncidentWatcher {
         let at = if opened { &incident.created_at } else { &incident.last_status_change_at };
         let line = Line {
             id: incident.head.id.clone(),
-            event: what.as_str(),
+            event: what.into(),
             at: at.clone(),
             incident: incident.clone(),
         };

@@ -29,8 +29,9 @@ Exit code: 0 no failures (there may be warnings), 1 failures.";
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {}
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, strum::Display)]
 #[serde(rename_all = "lowercase")]
+#[strum(serialize_all = "lowercase")]
 enum State {
     Ok,
     Warn,
@@ -38,14 +39,6 @@ enum State {
 }
 
 impl State {
-    fn word(self) -> &'static str {
-        match self {
-            Self::Ok => "ok",
-            Self::Warn => "warn",
-            Self::Fail => "fail",
-        }
-    }
-
     fn tone(self) -> Tone {
         match self {
             Self::Ok => Tone::Good,
@@ -99,7 +92,7 @@ fn describe(findings: &[Finding]) -> String {
     let width = findings.iter().map(|finding| finding.what.len()).max().unwrap_or(0);
     let mut lines = vec![format!("pd {} on {}", env!("CARGO_PKG_VERSION"), std::env::consts::OS)];
     for finding in findings {
-        let state = finding.state.tone().paint(&format!("{:<4}", finding.state.word()));
+        let state = finding.state.tone().paint(&format!("{:<4}", finding.state));
         lines.push(format!("{state}  {:<width$}  {}", finding.what, escape(&finding.says)));
         if let Some(todo) = &finding.todo {
             lines.push(format!(

@@ -5,24 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use pd_base::time::Timestamp;
 use pd_wire::rest::incident::{Incident, IncidentStatus};
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub(super) enum IncidentChange {
     Opened,
     Acknowledged,
     /// Again, after it was acknowledged or resolved.
     Triggered,
     Resolved,
-}
-
-impl IncidentChange {
-    pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Opened => "opened",
-            Self::Acknowledged => "acknowledged",
-            Self::Triggered => "triggered",
-            Self::Resolved => "resolved",
-        }
-    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -165,7 +155,7 @@ mod tests {
             let told: Vec<_> = statuses
                 .iter()
                 .flat_map(|status| tracker.observe(&incident(id, status, created_at)))
-                .map(IncidentChange::as_str)
+                .map(<&str>::from)
                 .collect();
             assert_eq!(told, expected, "{id} {statuses:?}");
         }
