@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::mutants::{self, Mutant};
-use pd_kit::memory::journal::{Fault, MemoryStore, Op, OpKind, SeededFaults};
+use pd_kit::memory::journal::{Fault, FaultPlan as _, MemoryStore, Op, OpKind, SeededFaults};
 use pd_store::journal::{AppendResult, Error, FailureKind, JournalStore, ReadResult, Seq};
 
 use super::stores::{entry, fill, journal_name, paused_clock, read_all};
@@ -189,4 +189,19 @@ async fn a_seed_repeats_its_run() {
     assert_eq!(first, one_run(1).await);
     assert_ne!(first, one_run(2).await);
     assert!(first.iter().any(|answer| answer.contains("Taken")));
+}
+
+#[test]
+fn a_seed_repeats_its_faults() {
+    let kinds = [OpKind::Append, OpKind::Read, OpKind::Truncate];
+    let run = |seed| {
+        let mut plan =
+            SeededFaults::new(seed, 500, Duration::from_secs(1)).with_foreign(1, bytes::Bytes::new());
+        let op = |at: u64| Op { process: 0, kind: kinds[at as usize % 3], journal: None, at: Seq(at) };
+        (0..300).map(|at| plan.next(&op(at))).collect::<Vec<_>>()
+    };
+    assert_eq!(run(1), run(1));
+    assert_ne!(run(1), run(2));
+    let faults = run(1).into_iter().filter(|fault| *fault != Fault::None).count();
+    assert!((100..200).contains(&faults), "half of them: {faults}");
 }

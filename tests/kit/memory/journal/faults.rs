@@ -150,22 +150,3 @@ impl FaultPlan for SeededFaults {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_seed_repeats_its_faults() {
-        let kinds = [OpKind::Append, OpKind::Read, OpKind::Truncate];
-        let run = |seed| {
-            let mut plan = SeededFaults::new(seed, 500, Duration::from_secs(1)).with_foreign(1, Bytes::new());
-            let op = |at: u64| Op { process: 0, kind: kinds[at as usize % 3], journal: None, at: Seq(at) };
-            (0..300).map(|at| plan.next(&op(at))).collect::<Vec<_>>()
-        };
-        assert_eq!(run(1), run(1));
-        assert_ne!(run(1), run(2));
-        let faults = run(1).into_iter().filter(|fault| *fault != Fault::None).count();
-        assert!((100..200).contains(&faults), "half of them: {faults}");
-    }
-}
