@@ -24,26 +24,31 @@ pub struct InitResult {
 ///
 /// # Errors
 /// A cluster cannot be used, or its keyspace differs; then it is left unchanged.
-pub async fn init(stores: &Stores, replication: Option<&Replication>) -> Result<Vec<InitResult>, Error> {
-    let mut done: Vec<InitResult> = Vec::new();
-    for (_, url) in stores.all() {
-        let store = url.to_string();
-        if done.iter().any(|done| done.store == store) {
-            continue;
+pub fn init<'a>(
+    stores: &'a Stores,
+    replication: Option<&'a Replication>,
+) -> super::Work<'a, Vec<InitResult>> {
+    Box::pin(async move {
+        let mut done: Vec<InitResult> = Vec::new();
+        for (_, url) in stores.all() {
+            let store = url.to_string();
+            if done.iter().any(|done| done.store == store) {
+                continue;
+            }
+            let StoreUrl::Cassandra(of) = url else {
+                done.push(InitResult { store, keyspace: false, tables: Vec::new(), replication: None });
+                continue;
+            };
+            let access = Access { url: of.clone(), cassandra: stores.cassandra.clone() };
+            let session = cassandra::connect(&access).await?;
+            let replication = replication.cloned().unwrap_or_else(|| default_replication(&session));
+            let made = cassandra::init(&session, &of.keyspace, &replication)
+                .await
+                .map_err(|reason| Error::Init { store: store.clone(), reason })?;
+            let tables = made.tables.into_iter().map(str::to_owned).collect();
+            let replication = Some(replication.to_string());
+            done.push(InitResult { store, keyspace: made.keyspace, tables, replication });
         }
-        let StoreUrl::Cassandra(of) = url else {
-            done.push(InitResult { store, keyspace: false, tables: Vec::new(), replication: None });
-            continue;
-        };
-        let access = Access { url: of.clone(), cassandra: stores.cassandra.clone() };
-        let session = cassandra::connect(&access).await?;
-        let replication = replication.cloned().unwrap_or_else(|| default_replication(&session));
-        let made = cassandra::init(&session, &of.keyspace, &replication)
-            .await
-            .map_err(|reason| Error::Init { store: store.clone(), reason })?;
-        let tables = made.tables.into_iter().map(str::to_owned).collect();
-        let replication = Some(replication.to_string());
-        done.push(InitResult { store, keyspace: made.keyspace, tables, replication });
-    }
-    Ok(done)
+        Ok(done)
+    })
 }

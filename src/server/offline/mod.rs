@@ -50,6 +50,9 @@ pub struct Installation {
     pub data: PathBuf,
 }
 
+/// Boxed, because the code of an `async fn` is compiled again in each crate that awaits it, with all that it calls.
+type Work<'a, T> = futures_util::future::LocalBoxFuture<'a, Result<T, Error>>;
+
 /// Result of a backup or a restore.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Summary {

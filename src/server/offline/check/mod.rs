@@ -58,30 +58,32 @@ impl StoreChecks {
 ///
 /// # Errors
 /// The path of a store cannot be determined.
-pub async fn check(stores: &Stores, data: &Path) -> Result<Vec<Check>, Error> {
-    let clock = SystemClock::new();
-    let mut checks: Vec<Check> = Vec::new();
-    for (role, url) in stores.all() {
-        let path = match url {
-            StoreUrl::Sqlite(_) if role == "archive" => Some(archive_path(url, data)?),
-            StoreUrl::Sqlite(_) => Some(journal_path(url, data)?),
-            StoreUrl::Cassandra(_) => None,
-        };
-        let store = path.clone().map_or_else(|| url.clone(), StoreUrl::Sqlite).to_string();
-        if checks.iter().any(|check| check.store == store) {
-            continue;
-        }
-        let mut found = StoreChecks { store, checks: Vec::new() };
-        if let Some(path) = path {
-            file::check(&mut found, &path);
-            if role != "archive" && *url == stores.incidents {
-                file::check_format(&mut found, &path);
+pub fn check<'a>(stores: &'a Stores, data: &'a Path) -> super::Work<'a, Vec<Check>> {
+    Box::pin(async move {
+        let clock = SystemClock::new();
+        let mut checks: Vec<Check> = Vec::new();
+        for (role, url) in stores.all() {
+            let path = match url {
+                StoreUrl::Sqlite(_) if role == "archive" => Some(archive_path(url, data)?),
+                StoreUrl::Sqlite(_) => Some(journal_path(url, data)?),
+                StoreUrl::Cassandra(_) => None,
+            };
+            let store = path.clone().map_or_else(|| url.clone(), StoreUrl::Sqlite).to_string();
+            if checks.iter().any(|check| check.store == store) {
+                continue;
             }
+            let mut found = StoreChecks { store, checks: Vec::new() };
+            if let Some(path) = path {
+                file::check(&mut found, &path);
+                if role != "archive" && *url == stores.incidents {
+                    file::check_format(&mut found, &path);
+                }
+            }
+            if let StoreUrl::Cassandra(url) = url {
+                cluster::check(&mut found, url, &stores.cassandra, &clock).await;
+            }
+            checks.extend(found.checks);
         }
-        if let StoreUrl::Cassandra(url) = url {
-            cluster::check(&mut found, url, &stores.cassandra, &clock).await;
-        }
-        checks.extend(found.checks);
-    }
-    Ok(checks)
+        Ok(checks)
+    })
 }

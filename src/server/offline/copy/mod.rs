@@ -76,16 +76,18 @@ pub type ProgressCallback<'a> = &'a (dyn Fn(Progress) + Send + Sync);
 ///
 /// # Errors
 /// Unless the source was already moved, it is unchanged, and the same call continues where this one stopped.
-pub async fn copy(of: &MoveRequest, report: ProgressCallback<'_>) -> Result<MoveSummary, Error> {
-    let (clock, ids): (SharedClock, SharedIds) = (Arc::new(SystemClock::new()), Arc::new(SystemIds));
-    let by = (&clock, &ids);
-    let from = OpenStores::open(&of.from, &of.data, false, by).await?;
-    let to = OpenStores::open(&of.to, &of.data, true, by).await?;
-    let work = Migration { from, to, report, clock, ids };
-    if !of.force {
-        work.check_no_processes().await?;
-    }
-    work.run().await
+pub fn copy<'a>(of: &'a MoveRequest, report: ProgressCallback<'a>) -> super::Work<'a, MoveSummary> {
+    Box::pin(async move {
+        let (clock, ids): (SharedClock, SharedIds) = (Arc::new(SystemClock::new()), Arc::new(SystemIds));
+        let by = (&clock, &ids);
+        let from = OpenStores::open(&of.from, &of.data, false, by).await?;
+        let to = OpenStores::open(&of.to, &of.data, true, by).await?;
+        let work = Migration { from, to, report, clock, ids };
+        if !of.force {
+            work.check_no_processes().await?;
+        }
+        work.run().await
+    })
 }
 
 /// A running move.
