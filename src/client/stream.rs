@@ -56,7 +56,7 @@ impl Stream {
     /// The next event. Cancel safe.
     ///
     /// # Errors
-    /// The connection has ended, sent invalid data, or was silent for [`SILENCE_TIMEOUT`]. The stream is unusable then.
+    /// The connection has ended, sent invalid data, or was silent for `SILENCE_TIMEOUT`. The stream is unusable then.
     pub async fn next(&mut self) -> Result<Event, Error> {
         loop {
             if let Some(sent) = self.decoded.pop_front() {

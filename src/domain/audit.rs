@@ -1,7 +1,7 @@
 //! The audit record: who changed what in the configuration, before and after, field by field.
 //!
 //! Of secrets, contact data and keys it only records that they changed. The last [`CHANGES_MAX`] changes are kept, none
-//! for longer than [`RETENTION`].
+//! for longer than `RETENTION`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +53,7 @@ impl AuditAction {
     }
 }
 
-/// A changed field. Values are JSON, cut to [`VALUE_CHARS_MAX`] characters.
+/// A changed field. Values are JSON, cut to `VALUE_CHARS_MAX` characters.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Field {
     pub name: Arc<str>,

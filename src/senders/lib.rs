@@ -76,7 +76,7 @@ impl Translator {
         })
     }
 
-    /// `body` is from [`json::parse_any`].
+    /// `body` is from `json::parse_any`.
     pub fn webhook(&self, kind: IntegrationKind, body: &Value) -> Translation {
         if let Some(templates) = &self.templates {
             return templates.translate(body);

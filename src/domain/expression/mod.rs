@@ -118,7 +118,7 @@ impl Template {
         self.compiled.as_ref().err()
     }
 
-    /// The text with these fields filled in, at most [`RENDERED_CHARS_MAX`] characters.
+    /// The text with these fields filled in, at most `RENDERED_CHARS_MAX` characters.
     ///
     /// # Errors
     /// When it cannot be evaluated for these fields, or the event is too large for it.

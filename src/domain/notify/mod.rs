@@ -1,6 +1,6 @@
 //! Rules of notifications: planning, claims, retries and outcomes.
 //!
-//! Reading order: [`Fact`] and [`NotificationId`], [`limits`], [`state`], [`queue`], [`evolve()`], [`input`], [`decide`],
+//! Reading order: [`Fact`] and [`NotificationId`], [`limits`], [`state`], `queue`, [`evolve()`], [`input`], [`decide`],
 //! [`snapshot`].
 
 pub mod decide;

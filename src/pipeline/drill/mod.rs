@@ -7,7 +7,7 @@
 //!
 //! - [`plan`]: validates requested drills; pure.
 //! - [`rules`]: when a drill is refused or aborted; pure.
-//! - [`canary_results`]: what happened to the canaries; pure.
+//! - `canary_results`: what happened to the canaries; pure.
 //! - [`records`]: the file of past drills.
 //! - [`run`]: the task that runs one drill at a time by means of a [`DrillHost`]; `execute` is one drill.
 

@@ -9,7 +9,7 @@ use super::plan::{InjectedFault, Plan};
 
 /// Pending work that is older than this aborts a drill.
 pub(crate) const UNDONE_MAX: Duration = Duration::from_secs(60);
-/// So does an accepted canary that has reached nobody for this long. After [`LATE`] it would be late.
+/// So does an accepted canary that has reached nobody for this long. After `LATE` it would be late.
 pub const WAITING_MAX: Duration = Duration::from_secs(120);
 /// A page is late if it comes this long after its event was accepted.
 pub(crate) const LATE: Duration = Duration::from_secs(300);

@@ -8,7 +8,7 @@
 //!
 //! - [`rules`]: which problems to report; pure.
 //! - [`outage_detector`]: when to send an alert, and its text; pure.
-//! - [`heartbeat_sender`]: the heartbeat.
+//! - `heartbeat_sender`: the heartbeat.
 
 pub(crate) mod heartbeat_sender;
 pub mod outage_detector;

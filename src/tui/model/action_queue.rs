@@ -91,7 +91,7 @@ pub(crate) fn describe_targets(targets: &[Target]) -> String {
 pub struct QueuedAction {
     pub ticket: u64,
     pub action: IncidentAction,
-    /// At most [`TARGETS_MAX`].
+    /// At most `TARGETS_MAX`.
     pub targets: Vec<Target>,
     /// Idempotency key.
     pub key: String,

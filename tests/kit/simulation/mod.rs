@@ -1,9 +1,9 @@
 //! Deterministic simulation of the complete pipeline: several processes made of the real components, on virtual time
 //! and one seed, while everything around them fails in the ways it can, and checks that read the journals themselves.
 //!
-//! Reading order: [`plan`], what a seed decides; [`simulation_run`], the parts of a run; [`process`], a process from
-//! start to end; [`fault_schedule`], [`damage`], [`restoring`] and [`overload`], the failures; [`monitoring`],
-//! [`responders`] and [`providers`], the outside world; [`check`], what must hold; [`trace`], who did what.
+//! Reading order: `plan`, what a seed decides; `simulation_run`, the parts of a run; `process`, a process from
+//! start to end; `fault_schedule`, `damage`, `restoring` and `overload`, the failures; `monitoring`,
+//! `responders` and `providers`, the outside world; `check`, what must hold; `trace`, who did what.
 
 mod check;
 mod clock;

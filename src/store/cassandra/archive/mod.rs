@@ -6,7 +6,7 @@
 //! overwritten; a crash between the two leaves a document that nobody can find. Lists are one pass over the index.
 //!
 //! **How old may a result be?** What this process has archived is in its next result. What another one has archived is,
-//! at the latest, in the result of a query [`FRESH`] after that; an incident that is not found by its number is looked
+//! at the latest, in the result of a query `FRESH` after that; an incident that is not found by its number is looked
 //! up in the newest index first. Nothing is polled: an archive that nobody queries reads nothing.
 //!
 //! Events are not part of the index: they are found by their address, and expire by the day of their acceptance. The
