@@ -9,21 +9,12 @@ use pd_wire::rest::drill::{CanarySummary, Percentiles};
 use super::CanaryStatus;
 use super::rules::{CanaryProgress, LATE};
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 pub(crate) enum Phase {
     Before,
     During,
     After,
-}
-
-impl Phase {
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Before => "before",
-            Self::During => "during",
-            Self::After => "after",
-        }
-    }
 }
 
 /// The canaries of a drill, by their number.

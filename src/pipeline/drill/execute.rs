@@ -153,7 +153,7 @@ impl<'a> RunningDrill<'a> {
     }
 
     async fn enter(&mut self, phase: Phase) {
-        self.drill.phase = phase.name().to_owned();
+        self.drill.phase = phase.to_string();
         self.next_at = self.now();
         if let Err(error) = self.task.record(&self.drill).await {
             tracing::warn!(%error, "cannot update the record of a drill");
