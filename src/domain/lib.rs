@@ -27,6 +27,7 @@ pub mod id;
 pub mod incident;
 pub mod incident_event;
 pub mod incidents;
+pub mod listing;
 pub mod maintenance;
 pub mod notify;
 pub mod policy;

@@ -1,121 +1,71 @@
 //! Parses the filter and the order of incident lists.
 
-use pd_base::time::Timestamp;
 use pd_domain::event::DedupKey;
-use pd_domain::id::{ServiceId, UserId};
-use pd_domain::incident::{Incident, Status};
+use pd_domain::id::ServiceId;
 use pd_domain::incidents::state::State;
+use pd_domain::listing::{HeldFilter, IncidentFilter, Sort, SortBy};
 use pd_domain::user::Urgency;
-use pd_store::archive::{self, Row, Sort, SortBy};
+use pd_store::archive;
 
 use crate::on_call::teams::TeamFilter;
 use crate::rest::error::Error;
 use crate::rest::fields::variant_of;
 use crate::rest::query::Query;
 
-/// Empty lists match everything.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct IncidentFilter {
-    statuses: Vec<&'static str>,
-    services: Vec<ServiceId>,
-    urgencies: Vec<Urgency>,
-    users: Vec<UserId>,
-    key: Option<DedupKey>,
-    since: Option<Timestamp>,
-    until: Option<Timestamp>,
-    /// Whether held incidents are listed.
-    held: HeldFilter,
-    /// Nothing can match, because of an unknown team, for example.
-    matches_nothing: bool,
+/// Parses the query. Without `since` and `until` there is no limit of age.
+pub(super) fn parse(query: &Query) -> Result<IncidentFilter, Error> {
+    let all_dates = query.get("date_range") == Some("all");
+    let time = |name| if all_dates { Ok(None) } else { query.time(name) };
+    Ok(IncidentFilter {
+        statuses: statuses(query)?,
+        services: query.parse_all("service_ids", "the id of a service")?,
+        urgencies: query
+            .all("urgencies")
+            .map(|text| variant_of("urgencies[]", text, Urgency::as_str))
+            .collect::<Result<_, _>>()?,
+        users: query.parse_all("user_ids", "the id of a user")?,
+        key: query.get("incident_key").map(DedupKey::new),
+        since: time("since")?,
+        until: time("until")?,
+        held: held(query)?,
+        matches_nothing: query.get("team_ids").is_some(),
+    })
 }
 
-impl IncidentFilter {
-    /// Parses the query. Without `since` and `until` there is no limit of age.
-    pub(super) fn parse(query: &Query) -> Result<Self, Error> {
-        let all_dates = query.get("date_range") == Some("all");
-        let time = |name| if all_dates { Ok(None) } else { query.time(name) };
-        Ok(Self {
-            statuses: statuses(query)?,
-            services: query.parse_all("service_ids", "the id of a service")?,
-            urgencies: query
-                .all("urgencies")
-                .map(|text| variant_of("urgencies[]", text, Urgency::as_str))
-                .collect::<Result<_, _>>()?,
-            users: query.parse_all("user_ids", "the id of a user")?,
-            key: query.get("incident_key").map(DedupKey::new),
-            since: time("since")?,
-            until: time("until")?,
-            held: held(query)?,
-            matches_nothing: query.get("team_ids").is_some(),
-        })
+/// Adds the filter `team_ids[]`: an incident belongs to the teams of its service.
+pub(super) fn with_teams(
+    mut filter: IncidentFilter,
+    query: &Query,
+    state: &State,
+) -> Result<IncidentFilter, Error> {
+    let teams = TeamFilter::parse(query, state)?;
+    if !teams.is_set() {
+        return Ok(filter);
     }
-
-    /// Adds the filter `team_ids[]`: an incident belongs to the teams of its service.
-    pub(super) fn with_teams(mut self, query: &Query, state: &State) -> Result<Self, Error> {
-        let teams = TeamFilter::parse(query, state)?;
-        if !teams.is_set() {
-            return Ok(self);
-        }
-        let theirs = state.services.values().filter(|service| teams.matches(service.escalation_policy));
-        let named = |id: &ServiceId| self.services.is_empty() || self.services.contains(id);
-        self.services = theirs.map(|service| service.id).filter(named).collect();
-        self.matches_nothing = self.services.is_empty();
-        Ok(self)
-    }
-
-    pub(super) fn matches(&self, incident: &Incident) -> bool {
-        !self.matches_nothing
-            && self.held.matches(incident.hold.is_some())
-            && (self.statuses.is_empty() || self.statuses.contains(&incident.status.as_str()))
-            && (self.services.is_empty() || self.services.contains(&incident.service))
-            && (self.urgencies.is_empty() || self.urgencies.contains(&incident.urgency))
-            && (self.users.is_empty() || self.is_assigned(incident))
-            && self.since.is_none_or(|since| since <= incident.created_at)
-            && self.until.is_none_or(|until| incident.created_at < until)
-            && self.key.as_ref().is_none_or(|key| has_key(incident, key))
-    }
-
-    fn is_assigned(&self, incident: &Incident) -> bool {
-        incident.is_open() && incident.assignments.iter().any(|it| self.users.contains(&it.user))
-    }
-
-    /// The filter for the archive; `None` if nothing there can match.
-    pub(super) fn for_archive(&self) -> Option<archive::Filter> {
-        let resolved = self.statuses.is_empty() || self.statuses.contains(&"resolved");
-        // Resolved incidents have no assignees.
-        let any_user = self.users.is_empty();
-        let not_held = self.held != HeldFilter::Only;
-        (resolved && any_user && not_held && !self.matches_nothing).then(|| archive::Filter {
-            services: self.services.clone(),
-            urgencies: self.urgencies.clone(),
-            key: self.key.clone(),
-            users: Vec::new(),
-            since: self.since,
-            until: self.until,
-        })
-    }
+    let theirs = state.services.values().filter(|service| teams.matches(service.escalation_policy));
+    let named = |id: &ServiceId| filter.services.is_empty() || filter.services.contains(id);
+    filter.services = theirs.map(|service| service.id).filter(named).collect();
+    filter.matches_nothing = filter.services.is_empty();
+    Ok(filter)
 }
 
-/// An addition of `pd`: `held=only` lists only held incidents, which page nobody for now; `held=all` includes them.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-enum HeldFilter {
-    /// Not in the list, because clients assume that a triggered incident pages somebody.
-    #[default]
-    Hidden,
-    All,
-    Only,
+/// The filter for the archive; `None` if nothing there can match.
+pub(super) fn for_archive(filter: &IncidentFilter) -> Option<archive::Filter> {
+    let resolved = filter.statuses.is_empty() || filter.statuses.contains(&"resolved");
+    // Resolved incidents have no assignees.
+    let any_user = filter.users.is_empty();
+    let not_held = filter.held != HeldFilter::Only;
+    (resolved && any_user && not_held && !filter.matches_nothing).then(|| archive::Filter {
+        services: filter.services.clone(),
+        urgencies: filter.urgencies.clone(),
+        key: filter.key.clone(),
+        users: Vec::new(),
+        since: filter.since,
+        until: filter.until,
+    })
 }
 
-impl HeldFilter {
-    fn matches(self, held: bool) -> bool {
-        match self {
-            Self::Hidden => !held,
-            Self::All => true,
-            Self::Only => held,
-        }
-    }
-}
-
+/// An addition of `pd`: `held=only` lists only held incidents; `held=all` includes them.
 fn held(query: &Query) -> Result<HeldFilter, Error> {
     match query.get("held") {
         None => Ok(HeldFilter::Hidden),
@@ -123,10 +73,6 @@ fn held(query: &Query) -> Result<HeldFilter, Error> {
         Some("only") => Ok(HeldFilter::Only),
         Some(other) => Err(Error::invalid(format!("held: `{other}` is not one of all, only"))),
     }
-}
-
-fn has_key(incident: &Incident, key: &DedupKey) -> bool {
-    incident.incident_key.as_ref() == Some(key) || incident.alerts.iter().any(|alert| alert.dedup_key == *key)
 }
 
 fn statuses(query: &Query) -> Result<Vec<&'static str>, Error> {
@@ -178,15 +124,6 @@ fn field(text: &str) -> Result<Sort, Error> {
     }
 }
 
-/// The sort keys of an incident. An open one comes after all that are resolved.
-pub(super) fn row(incident: &Incident) -> Row {
-    let resolved_at = match incident.status {
-        Status::Resolved { at, .. } => at,
-        Status::Triggered | Status::Acknowledged => Timestamp::from_millis(i64::MAX),
-    };
-    Row { number: incident.number, urgency: incident.urgency, resolved_at }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may fail")]
@@ -220,14 +157,10 @@ mod tests {
             ("team_ids[]=P123456", false),
             ("service_ids[]=P123456", true),
         ] {
-            assert_eq!(
-                IncidentFilter::parse(&Query::parse(query)).unwrap().for_archive().is_some(),
-                asked,
-                "{query}"
-            );
+            assert_eq!(for_archive(&parse(&Query::parse(query)).unwrap()).is_some(), asked, "{query}");
         }
         for query in ["statuses[]=open", "urgencies[]=mid", "user_ids[]=ann", "since=soon"] {
-            assert!(IncidentFilter::parse(&Query::parse(query)).is_err(), "{query}");
+            assert!(parse(&Query::parse(query)).is_err(), "{query}");
         }
     }
 }

@@ -6,7 +6,7 @@ use pd_store::archive::{Row, Sort};
 use pd_wire::rest::envelope::Page;
 
 use super::LoadedIncident;
-use super::filter::{IncidentFilter, row, sort};
+use super::filter::{self, sort};
 use super::merge::{IncidentSource, is_live, merge};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
@@ -22,11 +22,10 @@ pub(super) async fn list(cx: RequestContext) -> Reply {
 
 async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error> {
     let (ask, sort) = (cx.query.page()?, sort(&cx.query)?);
-    let wanted = IncidentFilter::parse(&cx.query)?.with_teams(&cx.query, &cx.state)?;
-    let live: Vec<Row> =
-        cx.state.incidents.values().filter(|incident| wanted.matches(incident)).map(|it| row(it)).collect();
+    let wanted = filter::with_teams(filter::parse(&cx.query)?, &cx.query, &cx.state)?;
+    let live = wanted.rows(&cx.state);
     let mut total = live.len() as u64;
-    let archived = match wanted.for_archive() {
+    let archived = match filter::for_archive(&wanted) {
         None => Vec::new(),
         Some(filter) => {
             if ask.count_total {

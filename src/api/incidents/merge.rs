@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use pd_domain::id::IncidentNumber;
-use pd_store::archive::{Row, Sort, SortBy};
+use pd_domain::listing::{Row, Sort, SortBy, keep_first};
 
 /// Where to read the incident of a row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -48,15 +48,6 @@ pub(crate) fn merge(
 /// `live` must be sorted by number.
 pub(crate) fn is_live(live: &[Row], row: &Row) -> bool {
     live.binary_search_by_key(&row.number, |row| row.number).is_ok()
-}
-
-/// Keeps the first `n` rows, in order.
-fn keep_first(rows: &mut Vec<Row>, n: usize, sort: Sort) {
-    if n < rows.len() {
-        rows.select_nth_unstable_by(n, |a, b| sort.compare(a, b));
-        rows.truncate(n);
-    }
-    rows.sort_unstable_by(|a, b| sort.compare(a, b));
 }
 
 #[cfg(test)]

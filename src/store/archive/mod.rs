@@ -6,7 +6,6 @@ pub mod facets;
 pub(crate) mod index;
 pub(crate) mod query;
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -15,6 +14,7 @@ use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, EventAddress};
 use pd_domain::id::{IncidentNumber, ServiceId, UserId};
 use pd_domain::incident::{ClosedIncident, StoredEvent};
+pub use pd_domain::listing::{Row, Sort, SortBy};
 use pd_domain::user::Urgency;
 
 use crate::journal::Error;
@@ -32,51 +32,6 @@ pub struct Filter {
     pub since: Option<Timestamp>,
     /// Created before this time.
     pub until: Option<Timestamp>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum SortBy {
-    /// This is also the order of creation.
-    #[default]
-    Number,
-    /// Then by number.
-    ResolvedAt,
-    /// Then by number.
-    Urgency,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Sort {
-    pub by: SortBy,
-    /// Largest first.
-    pub descending: bool,
-    /// What decides between equals, and whether the largest come first.
-    pub then: Option<(SortBy, bool)>,
-}
-
-impl Sort {
-    /// Rows with different numbers are never equal.
-    pub fn compare(self, a: &Row, b: &Row) -> Ordering {
-        let by = |(by, descending): (SortBy, bool)| {
-            let order = match by {
-                SortBy::Number => a.number.cmp(&b.number),
-                SortBy::ResolvedAt => a.resolved_at.cmp(&b.resolved_at),
-                SortBy::Urgency => a.urgency.cmp(&b.urgency),
-            };
-            if descending { order.reverse() } else { order }
-        };
-        by((self.by, self.descending))
-            .then_with(|| self.then.map_or(Ordering::Equal, by))
-            .then_with(|| by((SortBy::Number, self.descending)))
-    }
-}
-
-/// What is needed to merge lists: it orders an archived incident among open ones without reading it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Row {
-    pub number: IncidentNumber,
-    pub urgency: Urgency,
-    pub resolved_at: Timestamp,
 }
 
 /// A store of closed incidents and of events.
