@@ -5,6 +5,7 @@
 //! Reading order: [`door`] and [`ingest`]; [`stage`], the loop in which [`incidents`] and [`notify`] run, which do not
 //! know each other; [`purge`] with [`pacer`]; [`overload`]; [`self_monitor`] and [`drill`].
 
+pub mod compiled;
 pub mod door;
 pub mod drill;
 pub mod incidents;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Pacer, Reporter};
-use pd_pipeline::purge;
 use pd_pipeline::stage::{DECIDE_MAX, Handle, ProcessEnv, Watchdog};
+use pd_pipeline::{compiled, purge};
 use tokio::sync::watch;
 
 use super::config::Config;
@@ -47,7 +47,7 @@ pub(super) fn background_jobs(
         false => pacer,
     };
     let heartbeat = pacer.reporter("heartbeat");
-    (pacer.run(purge::jobs(&deps)), heartbeat, statuses)
+    (pacer.run(compiled::purge_jobs(&deps)), heartbeat, statuses)
 }
 
 /// Aborts the process when the rules of a stage run for too long: the next start decides more cautiously.

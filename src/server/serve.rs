@@ -8,11 +8,13 @@ use std::time::Duration;
 
 use pd_base::clock::{Offset, SharedClock, SystemClock, within};
 use pd_base::ids::{SharedIds, SystemIds};
+use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::drill::records::Records;
 use pd_pipeline::drill::run::Drills;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Admission, CommandIntake, Deps, EventIntake, Limits, Writer};
 use pd_pipeline::notify::sender::Sender;
+use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::self_monitor::SelfMonitor;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::{self, Handle, ProcessEnv};
@@ -222,7 +224,7 @@ impl Server {
         doors.spawn(events_task);
         doors.spawn(commands_task);
         disk_space::watch_intake(&stores.kind, config, &world, publish_closed);
-        running.spawn_on(notify_loop.run(), stage_threads);
+        running.spawn_on(Notify::run(notify_loop), stage_threads);
         let load =
             Load::measure(appends, of_events.clone(), Arc::clone(&world.clock), world.shutdown.clone());
         let (work, heartbeat, job_statuses) = background::background_jobs(

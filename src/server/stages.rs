@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_channels::Transports;
+use pd_pipeline::compiled::CompiledStage;
 use pd_pipeline::door::RawEvents;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::compose::Links;
@@ -13,9 +14,9 @@ use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::updates;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::{
-    self, FileCrashMarker, Handle, Loop, ProcessEnv, Settings, Sharing, Stage, Wakeup, Watchdog,
+    self, FileCrashMarker, Handle, Loop, ProcessEnv, Settings, Sharing, Wakeup, Watchdog,
 };
-use pd_store::journal::{JournalName, JournalStore};
+use pd_store::journal::JournalStore;
 use tokio::sync::watch;
 use url::Url;
 
@@ -87,8 +88,8 @@ pub(super) async fn build(
     let alone = leave_for.is_none();
     let (incidents_loop, incidents, notify_state) = if alone {
         // Both at once: this is most of the time that a start takes.
-        let incidents_state = load::<Incidents>(threads, &stores.incidents, JournalName::incidents());
-        let notify_state = load::<Notify>(threads, &stores.notify, JournalName::notify());
+        let incidents_state = load::<Incidents>(threads, &stores.incidents);
+        let notify_state = load::<Notify>(threads, &stores.notify);
         let (incidents_state, notify_state) = tokio::try_join!(incidents_state, notify_state)?;
         let (run, handle) =
             Loop::with_replica(stage, world.clone(), of_incidents, wakeup, marker, incidents_state);
@@ -97,7 +98,7 @@ pub(super) async fn build(
         let (run, handle) = Loop::load_on_run(stage, world.clone(), of_incidents, wakeup, marker);
         (run, handle, None)
     };
-    running.spawn_on(incidents_loop.run(), threads);
+    running.spawn_on(Incidents::run(incidents_loop), threads);
     if alone {
         // Before anything can be sent: the messages of a restored backup may have been sent already.
         epoch.send_replace(Some(epoch::epoch(data_dir, world, &incidents).await?));
@@ -152,12 +153,11 @@ fn settings(sharing: &Sharing, faults: &FaultInjector) -> Settings {
 }
 
 /// Loads the state of a stage from its journal, on the threads of the stages.
-async fn load<S: Stage>(
+async fn load<S: CompiledStage>(
     threads: &tokio::runtime::Handle,
     journal: &Arc<dyn JournalStore>,
-    log: JournalName,
 ) -> Result<stage::Replica<S>, Error> {
     let journal = Arc::clone(journal);
-    let loading = threads.spawn(async move { stage::Replica::load(&*journal, &log).await });
+    let loading = threads.spawn(async move { S::load(&*journal).await });
     Ok(loading.await.map_err(|error| Error::Runtime(error.into()))??)
 }

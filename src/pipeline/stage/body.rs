@@ -69,7 +69,8 @@ pub fn filter_facts<F: DeserializeOwned, N: FromStr>(
         if name.is_some_and(|name| !wanted(name)) {
             return Ok(None);
         }
-        serde_json::from_str(fact.get()).map(Some).map_err(|error| unreadable(error.to_string()))
+        // As bytes, like `Body::decode`: for text, the program would have a second parser of all facts.
+        serde_json::from_slice(fact.get().as_bytes()).map(Some).map_err(|error| unreadable(error.to_string()))
     };
     raw.facts.iter().map(read).collect()
 }

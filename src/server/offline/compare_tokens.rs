@@ -6,9 +6,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use pd_domain::token::Token;
+use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
-use pd_pipeline::stage::Replica;
-use pd_store::journal::JournalName;
 use pd_store::sqlite::journal::ReadOnlyStore;
 
 use super::manifest::Manifest;
@@ -55,8 +54,7 @@ pub fn compare_tokens(of: &Installation, from: &Path) -> Result<TokenChanges, Er
 
 fn read_tokens(path: &Path) -> Result<Vec<Arc<Token>>, Error> {
     let look = ReadOnlyStore::open(path)?;
-    let replica =
-        block_on(async { Ok(Replica::<Incidents>::load(&look, &JournalName::incidents()).await?) })?;
+    let replica = block_on(async { Ok(Incidents::load(&look).await?) })?;
     Ok(replica.state.tokens.values().cloned().collect())
 }
 

@@ -11,9 +11,10 @@ use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, SystemClock};
 use pd_base::ids::{Ids as _, SystemIds};
 use pd_base::time::Timestamp;
+use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::stage::Notify;
-use pd_pipeline::stage::{self, Body, Cursor, FORMAT, Replica, Stage as _, Wakeup};
+use pd_pipeline::stage::{self, Body, Cursor, FORMAT, Stage as _, Wakeup};
 use pd_store::journal::{AppendResult, Entry, JournalName, JournalStore, ReadResult, Seq};
 use pd_store::sqlite::journal::{Options, SqliteStore};
 use serde::de::IgnoredAny;
@@ -65,7 +66,7 @@ pub(super) fn find_mismatches(journals: &StoresByRole) -> BoxFuture<'_, Result<V
     Box::pin(async move {
         let mut found = Vec::new();
         let incidents = JournalName::incidents();
-        match Replica::<Incidents>::load(&*journals.incidents, &incidents).await {
+        match Incidents::load(&*journals.incidents).await {
             Ok(replica) => {
                 let sources = Incidents::new(Wakeup::default()).sources(&replica.state);
                 check_cursors(journals, &incidents, &replica.cursors, &sources, &mut found).await?;
@@ -73,7 +74,7 @@ pub(super) fn find_mismatches(journals: &StoresByRole) -> BoxFuture<'_, Result<V
             Err(error) => found.push(unrepairable(&incidents, error)?),
         }
         let notify = JournalName::notify();
-        match Replica::<Notify>::load(&*journals.notify, &notify).await {
+        match Notify::load(&*journals.notify).await {
             Ok(replica) => {
                 check_cursors(journals, &notify, &replica.cursors, &[incidents], &mut found).await?;
             }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use pd_base::clock::Clock;
 
 use super::error::OpenError;
@@ -18,11 +19,13 @@ pub struct Examined {
     pub risks: Vec<(String, Risk)>,
 }
 
-pub async fn examine(access: &Access, clock: &dyn Clock) -> Result<Examined, OpenError> {
-    let session = connect(access).await?;
-    let schema = check_schema(&session, access).await.err();
-    let report = read_report(&session, clock, &access.url.keyspace).await;
-    let risks = risks(&report, access.cassandra.commitlog_sync);
-    let risks = risks.map(|(node, risk)| (node.address.clone(), risk)).collect();
-    Ok(Examined { report: Arc::new(report), schema, risks })
+pub fn examine<'a>(access: &'a Access, clock: &'a dyn Clock) -> BoxFuture<'a, Result<Examined, OpenError>> {
+    Box::pin(async move {
+        let session = connect(access).await?;
+        let schema = check_schema(&session, access).await.err();
+        let report = read_report(&session, clock, &access.url.keyspace).await;
+        let risks = risks(&report, access.cassandra.commitlog_sync);
+        let risks = risks.map(|(node, risk)| (node.address.clone(), risk)).collect();
+        Ok(Examined { report: Arc::new(report), schema, risks })
+    })
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use scylla::client::session::Session;
 use scylla::statement::Statement;
 
@@ -143,43 +144,48 @@ pub struct Created {
 ///
 /// # Errors
 /// If the keyspace or a table exists and differs; nothing is changed then. If the cluster does not do it.
-pub async fn init(
-    session: &Session,
-    keyspace: &str,
-    replication: &Replication,
-) -> Result<Created, InitError> {
-    let mut made = Created::default();
-    let nodes = nodes(session);
-    for (datacenter, count) in &replication.0 {
-        let nodes = nodes.get(datacenter).copied().unwrap_or_default();
-        if *count > nodes {
-            return Err(InitError::TooFewNodes { datacenter: datacenter.clone(), count: *count, nodes });
+pub fn init<'a>(
+    session: &'a Session,
+    keyspace: &'a str,
+    replication: &'a Replication,
+) -> BoxFuture<'a, Result<Created, InitError>> {
+    Box::pin(async move {
+        let mut made = Created::default();
+        let nodes = nodes(session);
+        for (datacenter, count) in &replication.0 {
+            let nodes = nodes.get(datacenter).copied().unwrap_or_default();
+            if *count > nodes {
+                return Err(InitError::TooFewNodes { datacenter: datacenter.clone(), count: *count, nodes });
+            }
         }
-    }
-    match keyspace_of(session, keyspace).await.map_err(failed)?.map(|it| it.replication) {
-        None => {
-            let cql =
-                format!("CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {}", replication.cql());
-            change(session, &cql).await?;
-            made.keyspace = true;
+        match keyspace_of(session, keyspace).await.map_err(failed)?.map(|it| it.replication) {
+            None => {
+                let cql = format!(
+                    "CREATE KEYSPACE IF NOT EXISTS {keyspace} WITH replication = {}",
+                    replication.cql()
+                );
+                change(session, &cql).await?;
+                made.keyspace = true;
+            }
+            Some(present) if Replication::listed(&present).as_ref() == Some(replication) => {}
+            Some(present) => {
+                let present =
+                    present.iter().map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>();
+                let (keyspace, present) = (keyspace.to_owned(), present.join(", "));
+                return Err(InitError::OtherReplication { keyspace, present });
+            }
         }
-        Some(present) if Replication::listed(&present).as_ref() == Some(replication) => {}
-        Some(present) => {
-            let present = present.iter().map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>();
-            let (keyspace, present) = (keyspace.to_owned(), present.join(", "));
-            return Err(InitError::OtherReplication { keyspace, present });
+        let present = tables_of(session, keyspace).await.map_err(failed)?;
+        if let Some(difference) = foreign(&present).or_else(|| altered(&present)) {
+            return Err(InitError::OtherTables { keyspace: keyspace.to_owned(), difference });
         }
-    }
-    let present = tables_of(session, keyspace).await.map_err(failed)?;
-    if let Some(difference) = foreign(&present).or_else(|| altered(&present)) {
-        return Err(InitError::OtherTables { keyspace: keyspace.to_owned(), difference });
-    }
-    for table in TABLES.iter().filter(|table| !present.contains_key(table.name)) {
-        change(session, &table.create(keyspace)).await?;
-        made.tables.push(table.name);
-    }
-    session.await_schema_agreement().await.map_err(failed)?;
-    Ok(made)
+        for table in TABLES.iter().filter(|table| !present.contains_key(table.name)) {
+            change(session, &table.create(keyspace)).await?;
+            made.tables.push(table.name);
+        }
+        session.await_schema_agreement().await.map_err(failed)?;
+        Ok(made)
+    })
 }
 
 async fn change(session: &Session, cql: &str) -> Result<(), InitError> {

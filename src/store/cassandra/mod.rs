@@ -3,6 +3,8 @@
 //! Every statement is at `QUORUM` and, where conditional, at `SERIAL`: no datacenter decides alone. The driver neither
 //! retries nor hedges; `Caller::call` does, for all of `pd`, on one budget. No clock is trusted: no statement carries a
 //! timestamp of ours, and no table with conditional writes ever gets others.
+//!
+//! Public functions return boxed futures: a crate that awaited an `async fn` would compile the driver once more.
 
 pub mod archive;
 mod body;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::config::CommitlogSync;
 use pd_base::ids::SharedIds;
@@ -37,52 +38,63 @@ impl Store {
     ///
     /// # Errors
     /// If it cannot be reached, has no such tables, or has an unsafe node.
-    pub async fn open(access: &Access, clock: SharedClock, ids: SharedIds) -> Result<Arc<Self>, OpenError> {
-        let session = connect(access).await?;
-        let store = access.url.to_string();
-        if let Some(wanted) = &access.url.datacenter {
-            let known = nodes(&session);
-            if !known.contains_key(wanted) {
-                return Err(OpenError::NoDatacenter { store, known: known.into_keys().collect() });
+    pub fn open(
+        access: &Access,
+        clock: SharedClock,
+        ids: SharedIds,
+    ) -> BoxFuture<'_, Result<Arc<Self>, OpenError>> {
+        Box::pin(async move {
+            let session = connect(access).await?;
+            let store = access.url.to_string();
+            if let Some(wanted) = &access.url.datacenter {
+                let known = nodes(&session);
+                if !known.contains_key(wanted) {
+                    return Err(OpenError::NoDatacenter { store, known: known.into_keys().collect() });
+                }
             }
-        }
-        check_schema(&session, access).await?;
-        let report = read_report(&session, clock.as_ref(), &access.url.keyspace).await;
-        let allowed = access.cassandra.commitlog_sync;
-        if let Some((node, risk)) = risks(&report, allowed).next() {
-            return Err(OpenError::Node { store, node: node.address.clone(), risk });
-        }
-        warn_about_nodes(&report);
-        let caller = Caller::new(store, order(access.url.datacenter.as_deref()), clock, ids);
-        caller.variants.learn(&report);
-        Ok(Arc::new(Self {
-            preferred: access.url.datacenter.clone(),
-            keyspace: access.url.keyspace.clone(),
-            caller,
-            session,
-            allowed,
-            report: watch::Sender::new(Arc::new(report)),
-        }))
+            check_schema(&session, access).await?;
+            let report = read_report(&session, clock.as_ref(), &access.url.keyspace).await;
+            let allowed = access.cassandra.commitlog_sync;
+            if let Some((node, risk)) = risks(&report, allowed).next() {
+                return Err(OpenError::Node { store, node: node.address.clone(), risk });
+            }
+            warn_about_nodes(&report);
+            let caller = Caller::new(store, order(access.url.datacenter.as_deref()), clock, ids);
+            caller.variants.learn(&report);
+            Ok(Arc::new(Self {
+                preferred: access.url.datacenter.clone(),
+                keyspace: access.url.keyspace.clone(),
+                caller,
+                session,
+                allowed,
+                report: watch::Sender::new(Arc::new(report)),
+            }))
+        })
     }
 
     /// Queries the nodes every half minute, for as long as it is polled. An unsafe node that has joined since is
     /// logged; it is in the report, too.
-    pub async fn watch_nodes(&self) {
-        loop {
-            self.caller.clock.sleep(WATCH_EVERY).await;
-            let report = self.refresh_report().await;
-            for (node, risk) in risks(&report, self.allowed) {
-                tracing::error!(store = self.name(), node = node.address, %risk, "unsafe node");
+    pub fn watch_nodes(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            loop {
+                self.caller.clock.sleep(WATCH_EVERY).await;
+                let report = self.refresh_report().await;
+                for (node, risk) in risks(&report, self.allowed) {
+                    tracing::error!(store = self.name(), node = node.address, %risk, "unsafe node");
+                }
             }
-        }
+        })
     }
 
     /// Queries the nodes now, and publishes the report.
-    pub async fn refresh_report(&self) -> Arc<Report> {
-        let report = Arc::new(read_report(&self.session, self.caller.clock.as_ref(), &self.keyspace).await);
-        self.caller.variants.learn(&report);
-        self.report.send_replace(Arc::clone(&report));
-        report
+    pub fn refresh_report(&self) -> BoxFuture<'_, Arc<Report>> {
+        Box::pin(async move {
+            let report =
+                Arc::new(read_report(&self.session, self.caller.clock.as_ref(), &self.keyspace).await);
+            self.caller.variants.learn(&report);
+            self.report.send_replace(Arc::clone(&report));
+            report
+        })
     }
 
     /// The last report; nodes that are treated as unreachable have no answer in it.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use pd_base::time::Timestamp;
 use scylla::statement::prepared::PreparedStatement;
 
@@ -29,24 +30,35 @@ pub struct Presence {
 }
 
 impl Presence {
-    pub async fn open(store: Arc<Store>) -> Result<Self, OpenError> {
-        let report = "INSERT INTO KS.processes (shelf, node, at, said) VALUES (?, ?, ?, ?)";
-        let report = store.prepare(report).await?;
-        let reports = store.prepare("SELECT at, said FROM KS.processes WHERE shelf = ?").await?;
-        Ok(Self { store, report, reports })
+    pub fn open(store: Arc<Store>) -> BoxFuture<'static, Result<Self, OpenError>> {
+        Box::pin(async move {
+            let report = "INSERT INTO KS.processes (shelf, node, at, said) VALUES (?, ?, ?, ?)";
+            let report = store.prepare(report).await?;
+            let reports = store.prepare("SELECT at, said FROM KS.processes WHERE shelf = ?").await?;
+            Ok(Self { store, report, reports })
+        })
     }
 
     /// Replaces the report of the process on this node.
-    pub async fn report(&self, node: &str, at: Timestamp, text: &str) -> Result<(), Failure> {
-        self.store.write(&self.report, (PARTITION, node, at.as_millis(), text)).await.map(|_| ())
+    pub fn report<'a>(
+        &'a self,
+        node: &'a str,
+        at: Timestamp,
+        text: &'a str,
+    ) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            self.store.write(&self.report, (PARTITION, node, at.as_millis(), text)).await.map(|_| ())
+        })
     }
 
     /// All reports, in order of their nodes' names.
-    pub async fn reports(&self) -> Result<Vec<ProcessReport>, Failure> {
-        let rows: Vec<(i64, String)> = self.store.read(&self.reports, (PARTITION,)).await?.rows()?;
-        Ok(rows
-            .into_iter()
-            .map(|(at, text)| ProcessReport { at: Timestamp::from_millis(at), text })
-            .collect())
+    pub fn reports(&self) -> BoxFuture<'_, Result<Vec<ProcessReport>, Failure>> {
+        Box::pin(async move {
+            let rows: Vec<(i64, String)> = self.store.read(&self.reports, (PARTITION,)).await?.rows()?;
+            Ok(rows
+                .into_iter()
+                .map(|(at, text)| ProcessReport { at: Timestamp::from_millis(at), text })
+                .collect())
+        })
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use pd_base::config::{Cassandra, CassandraUrl};
 use pd_base::encoding;
 use rustls::pki_types::pem::PemObject;
@@ -44,30 +45,32 @@ pub struct Access {
 }
 
 /// Connects to the cluster, whether or not it has the keyspace.
-pub async fn connect(access: &Access) -> Result<Session, OpenError> {
-    let url = &access.url;
-    let known = url.hosts.iter().map(|(host, port)| match host.contains(':') {
-        true => format!("[{host}]:{port}"),
-        false => format!("{host}:{port}"),
-    });
-    let mut builder = SessionBuilder::new()
-        .known_nodes(known)
-        .default_execution_profile_handle(profile(url.datacenter.as_deref()).into_handle())
-        .pool_size(PoolSize::PerHost(CONNECTIONS))
-        .connection_timeout(CONNECTING_MAX)
-        .keepalive_interval(KEEPALIVE_EVERY)
-        .keepalive_timeout(KEEPALIVE_MAX)
-        .tcp_nodelay(true)
-        .fetch_full_schema_metadata(false)
-        .tls_context(tls(&access.cassandra)?);
-    if let Some((user, file)) = &access.cassandra.login {
-        let password = encoding::read_file(file).map_err(|error| file_error(file, error))?;
-        builder = builder.user(user, password.trim());
-    }
-    builder
-        .build()
-        .await
-        .map_err(|error| OpenError::Unreachable { store: url.to_string(), reason: error.to_string() })
+pub fn connect(access: &Access) -> BoxFuture<'_, Result<Session, OpenError>> {
+    Box::pin(async move {
+        let url = &access.url;
+        let known = url.hosts.iter().map(|(host, port)| match host.contains(':') {
+            true => format!("[{host}]:{port}"),
+            false => format!("{host}:{port}"),
+        });
+        let mut builder = SessionBuilder::new()
+            .known_nodes(known)
+            .default_execution_profile_handle(profile(url.datacenter.as_deref()).into_handle())
+            .pool_size(PoolSize::PerHost(CONNECTIONS))
+            .connection_timeout(CONNECTING_MAX)
+            .keepalive_interval(KEEPALIVE_EVERY)
+            .keepalive_timeout(KEEPALIVE_MAX)
+            .tcp_nodelay(true)
+            .fetch_full_schema_metadata(false)
+            .tls_context(tls(&access.cassandra)?);
+        if let Some((user, file)) = &access.cassandra.login {
+            let password = encoding::read_file(file).map_err(|error| file_error(file, error))?;
+            builder = builder.user(user, password.trim());
+        }
+        builder
+            .build()
+            .await
+            .map_err(|error| OpenError::Unreachable { store: url.to_string(), reason: error.to_string() })
+    })
 }
 
 /// The driver neither retries nor hedges: one layer does, and it has a budget.

@@ -3,9 +3,8 @@
 use std::path::Path;
 
 use pd_domain::format;
+use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
-use pd_pipeline::stage::Replica;
-use pd_store::journal::JournalName;
 use pd_store::sqlite::journal::{ReadOnlyStore, examine};
 use serde_json::json;
 
@@ -48,7 +47,7 @@ pub(super) fn check_format(found: &mut StoreChecks, path: &Path) {
     }
     let read = block_on(async {
         let look = ReadOnlyStore::open(path)?;
-        Ok(Replica::<Incidents>::load(&look, &JournalName::incidents()).await?.state.format)
+        Ok(Incidents::load(&look).await?.state.format)
     });
     match read.map(format::of) {
         Ok(used) if used < format::NEWEST => {

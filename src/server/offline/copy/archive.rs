@@ -8,8 +8,8 @@ use pd_domain::event::EventAddress;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{ClosedIncident, StoredEvent};
 use pd_domain::incidents::state::State;
+use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
-use pd_pipeline::stage::Replica;
 use pd_store::archive::{Archive, Filter, Row, Sort};
 use pd_store::journal::{self, JournalName};
 
@@ -97,7 +97,7 @@ impl Migration<'_> {
     /// State of the source's incidents, from their journal.
     pub(super) async fn state(&self) -> Result<Arc<State>, Error> {
         let log = JournalName::incidents();
-        let replica = Replica::<Incidents>::load(self.from.of(&log).journal(), &log).await?;
+        let replica = Incidents::load(self.from.of(&log).journal()).await?;
         Ok(replica.state)
     }
 }

@@ -24,6 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, EventAddress};
 use pd_domain::id::{IncidentNumber, ServiceId};
@@ -74,13 +75,16 @@ pub enum ArchiveError {
 
 impl CassandraArchive {
     /// Opens the archive in this namespace of `store`, and reads its index: a second or two for a million incidents.
-    pub async fn open(store: Arc<Store>, shelf: Namespace) -> Result<Self, ArchiveError> {
-        let journal = CassandraJournalStore::open(Arc::clone(&store), shelf).await?;
-        let statements = Statements::prepare(&store).await?;
-        let writer = store.ids().uuid(store.clock().now());
-        let archive = Self { store, namespace: shelf, journal, statements, writer, latest: Mutex::default() };
-        archive.newest_catalog().await?;
-        Ok(archive)
+    pub fn open(store: Arc<Store>, shelf: Namespace) -> BoxFuture<'static, Result<Self, ArchiveError>> {
+        Box::pin(async move {
+            let journal = CassandraJournalStore::open(Arc::clone(&store), shelf).await?;
+            let statements = Statements::prepare(&store).await?;
+            let writer = store.ids().uuid(store.clock().now());
+            let archive =
+                Self { store, namespace: shelf, journal, statements, writer, latest: Mutex::default() };
+            archive.newest_catalog().await?;
+            Ok(archive)
+        })
     }
 
     /// Runs `ask` on the incidents that match `filter`.

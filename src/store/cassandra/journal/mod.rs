@@ -30,6 +30,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 
 use self::extent_cache::ExtentCache;
 use self::statements::Statements;
@@ -61,9 +62,11 @@ pub struct CassandraJournalStore {
 }
 
 impl CassandraJournalStore {
-    pub async fn open(store: Arc<Store>, shelf: Namespace) -> Result<Self, OpenError> {
-        let statements = Arc::new(Statements::prepare(&store).await?);
-        Ok(Self { store, namespace: shelf, statements, extents: Arc::default() })
+    pub fn open(store: Arc<Store>, shelf: Namespace) -> BoxFuture<'static, Result<Self, OpenError>> {
+        Box::pin(async move {
+            let statements = Arc::new(Statements::prepare(&store).await?);
+            Ok(Self { store, namespace: shelf, statements, extents: Arc::default() })
+        })
     }
 
     /// A journal's key in the tables that all namespaces share.
@@ -75,8 +78,8 @@ impl CassandraJournalStore {
     ///
     /// # Errors
     /// [`Error::Invalid`] if it starts elsewhere and has entries, is closed, or `first` does not start a segment.
-    pub async fn begin_at(&self, log: &JournalName, first: Seq) -> Result<(), Error> {
-        self.start_at(log, first).await
+    pub fn begin_at<'a>(&'a self, log: &'a JournalName, first: Seq) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.start_at(log, first).await })
     }
 
     pub fn store(&self) -> &Arc<Store> {

@@ -1,0 +1,52 @@
+//! The loop, the loading and the jobs of the two stages, as functions that are not generic.
+//!
+//! Generic code is compiled in the crate that uses it. Through these functions the program has it once, and built for
+//! speed whatever the caller is built for.
+
+use futures_util::future::BoxFuture;
+use pd_store::journal::{JournalName, JournalStore};
+
+use crate::incidents::Incidents;
+use crate::notify::stage::Notify;
+use crate::pacer::Job;
+use crate::purge;
+use crate::stage::{Error, Loop, Replica, Stage};
+
+/// A stage of the program.
+pub trait CompiledStage: Stage + Sized {
+    /// [`Replica::load`] of the stage's journal.
+    fn load(store: &dyn JournalStore) -> BoxFuture<'_, Result<Replica<Self>, Error>>;
+
+    /// [`Loop::run`].
+    fn run(stage_loop: Loop<Self>) -> BoxFuture<'static, Result<(), Error>>;
+}
+
+impl CompiledStage for Incidents {
+    #[inline(never)]
+    fn load(store: &dyn JournalStore) -> BoxFuture<'_, Result<Replica<Self>, Error>> {
+        Box::pin(async move { Replica::load(store, &JournalName::incidents()).await })
+    }
+
+    #[inline(never)]
+    fn run(stage_loop: Loop<Self>) -> BoxFuture<'static, Result<(), Error>> {
+        Box::pin(stage_loop.run())
+    }
+}
+
+impl CompiledStage for Notify {
+    #[inline(never)]
+    fn load(store: &dyn JournalStore) -> BoxFuture<'_, Result<Replica<Self>, Error>> {
+        Box::pin(async move { Replica::load(store, &JournalName::notify()).await })
+    }
+
+    #[inline(never)]
+    fn run(stage_loop: Loop<Self>) -> BoxFuture<'static, Result<(), Error>> {
+        Box::pin(stage_loop.run())
+    }
+}
+
+/// [`purge::jobs`].
+#[inline(never)]
+pub fn purge_jobs(deps: &purge::Deps<Incidents, Notify>) -> Vec<Box<dyn Job>> {
+    purge::jobs(deps)
+}
