@@ -1,0 +1,35 @@
+//! Asks the linker for a smaller release build, as far as this machine's linker and loader can do it.
+//!
+//! The options are not in `.cargo/config.toml`, which `cargo install --git` does not read.
+
+use std::env;
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::Command;
+
+/// One copy of identical functions, one of strings that end alike, and a packed table of relocations.
+const OPTIONS: [&str; 3] = ["-Wl,--icf=all", "-Wl,-O2", "-Wl,-z,pack-relative-relocs"];
+
+fn main() {
+    println!("cargo::rerun-if-changed=build.rs");
+    let is_native = env::var_os("HOST") == env::var_os("TARGET");
+    if is_native && env::var("PROFILE").is_ok_and(|profile| profile == "release") {
+        for option in OPTIONS.into_iter().filter(|option| works(option) == Some(true)) {
+            println!("cargo::rustc-link-arg-bins={option}");
+        }
+    }
+}
+
+/// Whether an empty program links with this option, and then runs.
+fn works(option: &str) -> Option<bool> {
+    let directory = PathBuf::from(env::var_os("OUT_DIR")?);
+    let (source, program) = (directory.join("probe.rs"), directory.join("probe"));
+    std::fs::write(&source, "fn main() {}").ok()?;
+    let mut rustc = Command::new(env::var_os("RUSTC")?);
+    rustc.arg(source).arg("-o").arg(&program).arg(format!("-Clink-arg={option}"));
+    rustc.args(env::var("CARGO_ENCODED_RUSTFLAGS").ok()?.split_terminator('\x1f'));
+    if let Some(linker) = env::var_os("RUSTC_LINKER") {
+        rustc.arg(OsString::from_iter(["-Clinker=".into(), linker]));
+    }
+    Some(rustc.output().ok()?.status.success() && Command::new(program).output().ok()?.status.success())
+}
