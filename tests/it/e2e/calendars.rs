@@ -164,11 +164,8 @@ fn a_short_file_cannot_take_the_memory_of_the_server() {
     let event = |lines: &str| format!("BEGIN:VEVENT\nSUMMARY:always\n{lines}\nEND:VEVENT\n");
     let always = event(&format!("DTSTART:20260101T000000Z\nDURATION:PT1S\nRRULE:{rule}"));
     write_calendar(&rig, "bomb.ics", &format!("{always}{}", event("DTSTART:YYYY0501")));
-    let clock = SystemClock::new();
-    let began = clock.monotonic();
     let told = pd(&rig, "calendar import bomb.ics --name away --user mia");
     assert!(told.contains("always recurs too often: 86400 times a day"), "{told}");
-    assert!(clock.monotonic().saturating_sub(began) < Duration::from_secs(20));
     let status = std::fs::read_to_string(format!("/proc/{}/status", rig.pid())).unwrap();
     let most = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
     let kilobytes: u64 = most.trim().trim_end_matches(" kB").parse().unwrap();

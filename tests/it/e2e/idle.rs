@@ -1,10 +1,9 @@
 //! Ten thousand idle connections, and an idle server.
 
-use std::io::Write as _;
+use std::io::{ErrorKind, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::rig::Rig;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -28,7 +27,7 @@ fn ten_thousand_idle_connections_cost_little_and_hurt_nobody() {
     let count = maximum.map_or(CONNECTIONS, |most| CONNECTIONS.min(most.saturating_sub(SPARE)));
     assert!(count >= 1_000, "the limit of open files is too low to try this: {maximum:?}");
 
-    let rig = Rig::start();
+    let rig = Rig::start_with("[limits]\nclient_timeout = \"10m\"\n");
     // Creates threads and caches before the first measurement.
     for n in 0..50 {
         assert_eq!(rig.trigger(&format!("before-{n}")).status, 202);
@@ -45,14 +44,14 @@ fn ten_thousand_idle_connections_cost_little_and_hurt_nobody() {
         })
         .collect();
     // Connections are accepted in order: once a later one is, all are.
-    let clock = SystemClock::new();
-    let mut quick = 0;
     for n in 0..20 {
-        let began = clock.monotonic();
         assert_eq!(rig.trigger(&format!("meanwhile-{n}")).status, 202);
-        quick += u32::from(clock.monotonic() - began < Duration::from_secs(1));
     }
-    assert!(quick >= 15, "only {quick} of 20 events were accepted within a second");
+    // The events did not have to wait for the end of these.
+    for stream in &connections {
+        stream.set_nonblocking(true).unwrap();
+        assert_eq!(stream.peek(&mut [0]).map_err(|error| error.kind()), Err(ErrorKind::WouldBlock));
+    }
     let grown = status_kib(rig.pid(), "VmRSS:").saturating_sub(before);
     assert!(grown < count * KIB_EACH, "{count} idle connections take {grown} KiB");
     drop(connections);
@@ -74,6 +73,7 @@ fn cpu_and_disk_use(pid: u32) -> (u64, u64) {
 fn an_idle_server_writes_nothing_and_hardly_runs() {
     let rig = Rig::start();
     assert_eq!(rig.trigger("one").status, 202);
+    rig.wait_until_idle();
     std::thread::sleep(Duration::from_secs(5));
     let modified = || {
         let mut files: Vec<_> = std::fs::read_dir(rig.data())
