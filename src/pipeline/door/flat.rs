@@ -9,8 +9,10 @@ const NOTE: &str = "(nested too deep, as text) ";
 
 /// Whether valid JSON is nested deeper than [`NESTED_MAX`].
 pub(super) fn is_deep(json: &str) -> bool {
+    // Hardly any event has so many brackets, and counting them is many times faster than following them.
+    let may_be = memchr::memchr2_iter(b'[', b'{', json.as_bytes()).nth(NESTED_MAX).is_some();
     let mut depths = Depths::default();
-    json.bytes().any(|byte| depths.after(byte) > NESTED_MAX)
+    may_be && json.bytes().any(|byte| depths.after(byte) > NESTED_MAX)
 }
 
 /// Turns what is nested deeper than `nested_max` lists and objects in valid JSON into text; `None` if nothing is.
