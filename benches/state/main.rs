@@ -74,11 +74,11 @@ fn fill(rig: &Rig, count: u64) {
     let load = load::run(&plan(rig, End::Accepted(count)));
     server::wait_opened(rig, count, TIMEOUT).expect("an incident for every event");
     let opened = clock.monotonic();
-    server::wait_done(rig, TIMEOUT).expect("an end of all pages");
+    let done = opened + server::wait_done(rig, TIMEOUT).expect("an end of all pages");
     figure("open incidents", server::opened(rig));
     figure("all accepted after", format!("{:.2} s", load.took.as_secs_f64()));
     figure("all incidents after", format!("{:.2} s", opened.as_secs_f64()));
-    figure("all pages done with after", format!("{:.2} s", clock.monotonic().as_secs_f64()));
+    figure("all pages done with after", format!("{:.2} s", done.as_secs_f64()));
 }
 
 fn memory(rig: &Rig, count: u64, when: &str) {

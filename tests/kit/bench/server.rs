@@ -11,6 +11,9 @@ use crate::rig::{self, Rig};
 /// The interval at which metrics are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+/// While all that a process may claim is being sent, no work counts as undone, and no input is decided.
+const QUIET: Duration = Duration::from_millis(500);
+
 /// A trigger for this server.
 pub fn template(rig: &Rig) -> Template {
     Template::trigger(&rig.context().address, &rig.context().routing_key)
@@ -33,26 +36,27 @@ pub fn wait_opened(rig: &Rig, count: u64, limit: Duration) -> Option<Duration> {
     wait(limit, || opened(rig) >= count)
 }
 
-/// Waits until neither stage has anything to do. Checks twice, because a stage does not know of what it has not read.
+/// Waits until neither stage has anything to do, and returns when they decided their last input.
 pub fn wait_done(rig: &Rig, limit: Duration) -> Option<Duration> {
-    let mut before = f64::NAN;
+    let clock = SystemClock::new();
+    let (mut known, mut busy_at) = (f64::NAN, Duration::ZERO);
     wait(limit, || {
         let inputs = metric(rig, "pd_stage_inputs_total{stage=\"incidents\"}")
             + metric(rig, "pd_stage_inputs_total{stage=\"notify\"}");
         let undone = metric(rig, "pd_oldest_undone_seconds{stage=\"incidents\"}")
             + metric(rig, "pd_oldest_undone_seconds{stage=\"notify\"}");
-        let done = undone == 0.0 && inputs == before;
-        before = inputs;
-        done
-    })
+        if undone > 0.0 || inputs != known {
+            (known, busy_at) = (inputs, clock.monotonic());
+        }
+        clock.monotonic() - busy_at >= QUIET
+    })?;
+    Some(busy_at)
 }
 
 /// Waits until all work is done and the pressure is 0.
 pub fn recovered(rig: &Rig, limit: Duration) -> Option<Duration> {
-    let before = SystemClock::new();
-    wait_done(rig, limit)?;
-    wait(limit, || metric(rig, "pd_pressure{}") == 0.0 && metric(rig, "pd_events_waiting{}") == 0.0)?;
-    Some(before.monotonic())
+    let is_calm = || metric(rig, "pd_pressure{}") == 0.0 && metric(rig, "pd_events_waiting{}") == 0.0;
+    Some(wait(limit, is_calm)? + wait_done(rig, limit)?)
 }
 
 fn wait(limit: Duration, mut condition: impl FnMut() -> bool) -> Option<Duration> {
