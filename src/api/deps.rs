@@ -31,6 +31,7 @@ use tokio::sync::watch;
 use url::Url;
 use uuid::Uuid;
 
+use super::answers::Intake;
 use super::stream;
 
 #[derive(Clone)]
@@ -63,6 +64,7 @@ pub struct Deps {
     pub drills: Arc<dyn Drills>,
     pub mail_relays: Arc<dyn MailRelays>,
     pub previews: Arc<dyn MessagePreviews>,
+    pub answers: Intake,
     /// Providers that pass on what people answered.
     pub callbacks: Vec<Arc<dyn Callbacks>>,
     /// The metrics in Prometheus' text format.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use http::HeaderMap;
+use pd_base::time::Timestamp;
 use pd_domain::answer::Choice;
 use pd_domain::channel::Channel;
 
@@ -29,6 +30,10 @@ pub enum Received {
         /// The address of whoever wrote, as contact methods have it.
         from: String,
         text: String,
+        /// By the provider's clock, if it says.
+        written_at: Option<Timestamp>,
+        /// The receipt of the message that it replies to, if the provider knows.
+        reply_to: Option<String>,
     },
     /// Somebody pressed a key or a button.
     Choice {
@@ -85,8 +90,12 @@ pub trait Callbacks: Send + Sync + 'static {
 /// A provider that can be asked for answers, so that `pd` needs no public address.
 #[async_trait]
 pub trait Polled: Send + Sync + 'static {
-    /// Waits for the next answers, at most a minute. It pauses by itself after an error.
-    async fn next(&self) -> Vec<Received>;
+    /// Under which its owner and its position are stored. `None`: every process asks, and the provider chooses one of them
+    /// for each answer.
+    fn name(&self) -> Option<&'static str>;
+
+    /// Waits for the next answers, at most a minute. It pauses by itself after an error. It may return answers again.
+    async fn next(&self, awaited: &Awaited<'_>) -> Poll;
 
     /// Tells whoever answered how things stand now. Not repeated if it fails.
     async fn respond(&self, to: &Received, said: &str);
@@ -94,6 +103,45 @@ pub trait Polled: Send + Sync + 'static {
     /// `None`: its messages do not ring until somebody confirms them.
     fn rings(&self) -> Option<&dyn Rings> {
         None
+    }
+}
+
+/// What the state says about a provider that is polled.
+pub struct Awaited<'a> {
+    /// The latest that the provider has given, in any process; all answers before it are decided.
+    pub position: Option<&'a str>,
+    /// The messages of all providers of which a report may still come, as they are when it is called.
+    pub messages: &'a (dyn Fn() -> Vec<AwaitedMessage> + Sync),
+}
+
+/// A message that a provider has accepted, and has not reported as failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AwaitedMessage {
+    pub channel: Channel,
+    pub receipt: Arc<str>,
+    /// For a report about it.
+    pub token: String,
+    pub sent_at: Timestamp,
+}
+
+/// What one request to a provider has brought.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Poll {
+    /// Oldest first.
+    pub received: Vec<Received>,
+    /// Where to continue once these are decided. `None`: as before.
+    pub position: Option<String>,
+    /// Whether the provider could not be asked; another process may do better.
+    pub has_failed: bool,
+}
+
+impl Poll {
+    pub fn of(received: Vec<Received>) -> Self {
+        Self { received, ..Self::default() }
+    }
+
+    pub fn failed() -> Self {
+        Self { has_failed: true, ..Self::default() }
     }
 }
 
@@ -123,8 +171,8 @@ pub trait Rings: Send + Sync {
     /// How long a message rings at most.
     fn duration(&self) -> Duration;
 
-    /// Replaces the messages for which [`Polled::next`] waits. So many processes do the same.
-    fn watch(&self, ringing: Vec<RingingMessage>, processes: u32);
+    /// Replaces the messages for which [`Polled::next`] waits.
+    fn watch(&self, ringing: Vec<RingingMessage>);
 
     /// Returns whether the provider has confirmed it. It can be repeated.
     async fn silence(&self, what: &Silence) -> bool;

@@ -25,7 +25,7 @@ use serde_json::Value;
 use tokio::sync::{Notify, Semaphore};
 use url::Url;
 
-use super::answers::{Polled, Received, RingingMessage, Rings, Silence};
+use super::answers::{Awaited, Poll, Polled, Received, RingingMessage, Rings, Silence};
 use super::content::Content;
 use super::driver::{Addresses, Configured, Connection, Deps, Driver, Setup};
 use super::poll_pause::PollPause;
@@ -131,16 +131,15 @@ struct Pushover {
     /// Only one of them does not send a message, so that no message waits for others.
     others: tokio::sync::Mutex<()>,
     /// The messages whose confirmation is awaited, by receipt.
-    ringing: Mutex<BTreeMap<Arc<str>, Awaited>>,
+    ringing: Mutex<BTreeMap<Arc<str>, Confirmable>>,
     ringing_changed: Notify,
     pause: PollPause,
 }
 
-struct Awaited {
+struct Confirmable {
     token: String,
     /// When the receipt may be read next.
     read_at: Duration,
-    every: Duration,
 }
 
 fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
@@ -201,7 +200,7 @@ impl Pushover {
         let now = self.clock.monotonic();
         let mut ringing = self.ringing.lock();
         if let Some(awaited) = ringing.get_mut(receipt) {
-            awaited.read_at = now + pause.unwrap_or(awaited.every);
+            awaited.read_at = now + pause.unwrap_or(RECEIPT_EVERY);
         }
     }
 }
@@ -293,7 +292,11 @@ fn quota_reset(headers: &HeaderMap) -> Option<Timestamp> {
 
 #[async_trait]
 impl Polled for Pushover {
-    async fn next(&self) -> Vec<Received> {
+    fn name(&self) -> Option<&'static str> {
+        Some("pushover")
+    }
+
+    async fn next(&self, _: &Awaited<'_>) -> Poll {
         let now = self.clock.monotonic();
         let wait = match self.next_awaited() {
             Some((receipt, token, read_at)) if read_at <= now => {
@@ -303,7 +306,7 @@ impl Polled for Pushover {
                         // If the answer cannot be stored now, it is read again.
                         self.postpone(&receipt, Some(RECEIPT_READ));
                         let id = format!("pushover:{receipt}");
-                        return vec![Received::Choice { id, token, choice: Choice::Acknowledge }];
+                        return Poll::of(vec![Received::Choice { id, token, choice: Choice::Acknowledge }]);
                     }
                     Ok(false) => {
                         self.pause.succeeded();
@@ -312,17 +315,21 @@ impl Polled for Pushover {
                     Err(Outcome::Permanent { .. }) => self.postpone(&receipt, Some(RECEIPT_READ)),
                     Err(Outcome::Retry { reason, todo, .. }) => {
                         self.pause.after_failure(&reason, todo).await;
+                        return Poll::failed();
                     }
-                    Err(Outcome::Unknown { reason }) => self.pause.after_failure(&reason, None).await,
+                    Err(Outcome::Unknown { reason }) => {
+                        self.pause.after_failure(&reason, None).await;
+                        return Poll::failed();
+                    }
                     Err(Outcome::Sent { .. }) => {}
                 }
-                return Vec::new();
+                return Poll::default();
             }
             Some((_, _, read_at)) => read_at - now,
             None => IDLE_MAX,
         };
         within(&*self.clock, wait.min(IDLE_MAX), self.ringing_changed.notified()).await;
-        Vec::new()
+        Poll::default()
     }
 
     /// Whoever confirms a message sees that it stops.
@@ -343,13 +350,13 @@ impl Rings for Pushover {
         self.settings.expire
     }
 
-    fn watch(&self, messages: Vec<RingingMessage>, processes: u32) {
-        let (now, every) = (self.clock.monotonic(), RECEIPT_EVERY * processes);
+    fn watch(&self, messages: Vec<RingingMessage>) {
+        let now = self.clock.monotonic();
         let mut ringing = self.ringing.lock();
         let known = std::mem::take(&mut *ringing);
         let awaited = |RingingMessage { receipt, token }: RingingMessage| {
-            let read_at = known.get(&receipt).map_or(now + every, |known| known.read_at);
-            (receipt, Awaited { token, read_at, every })
+            let read_at = known.get(&receipt).map_or(now + RECEIPT_EVERY, |known| known.read_at);
+            (receipt, Confirmable { token, read_at })
         };
         // Others do not ring.
         *ringing = messages.into_iter().filter(|message| is_key(&message.receipt)).map(awaited).collect();

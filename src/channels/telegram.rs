@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use pd_base::address::AddressError;
 use pd_base::clock::SharedClock;
 use pd_base::config::{Section, path, url, within};
-use pd_base::mutex::Mutex;
+use pd_base::time::Timestamp;
 use pd_domain::answer::Choice;
 use pd_domain::channel::Channel;
 use pd_domain::event::ellipsis;
@@ -21,7 +21,7 @@ use reqwest::StatusCode;
 use serde_json::{Value, json};
 use url::Url;
 
-use super::answers::{Polled, Received};
+use super::answers::{Awaited, Poll, Polled, Received};
 use super::buttons::{Button, buttons};
 use super::content::Content;
 use super::driver::{Addresses, Configured, Connection, Deps, Driver, Setup};
@@ -101,8 +101,6 @@ struct Telegram {
     poller: ProviderClient,
     /// With the bot's token: never logged.
     base: String,
-    /// The first update that is not handled yet. Naming it confirms all before it.
-    offset: Mutex<Option<i64>>,
     pause: PollPause,
 }
 
@@ -120,7 +118,6 @@ impl Telegram {
             client: ProviderClient::new(settings.timeout, Arc::clone(&clock))?,
             poller: ProviderClient::new(POLL_TIME + settings.timeout, Arc::clone(&clock))?,
             base: format!("{}/bot{token}", settings.url.as_str().trim_end_matches('/')),
-            offset: Mutex::new(None),
             pause: PollPause::new("telegram", clock),
         })
     }
@@ -144,8 +141,7 @@ impl Telegram {
 
     /// Waits for what people did since the last updates. Asking for it confirms those: they are handled by now. After a crash
     /// before that, they come again, and the ids of the answers show it. An error comes with what to change.
-    async fn updates(&self) -> Result<Vec<Value>, (String, Option<&'static str>)> {
-        let offset = *self.offset.lock();
+    async fn updates(&self, offset: Option<i64>) -> Result<Vec<Value>, (String, Option<&'static str>)> {
         let body = json!({
             "offset": offset,
             "timeout": POLL_TIME.as_secs(),
@@ -182,10 +178,7 @@ impl Transport for Telegram {
                 Some(moved) if moved != chat => chat = moved,
                 _ => {
                     return match outcome(&answer) {
-                        // Each chat numbers its messages. The rest tells chats apart without naming them.
-                        Outcome::Sent { receipt } => {
-                            Outcome::Sent { receipt: format!("{receipt}/{}", chat.rem_euclid(CHATS)) }
-                        }
+                        Outcome::Sent { receipt: id } => Outcome::Sent { receipt: receipt(id, chat) },
                         failure => failure,
                     };
                 }
@@ -206,6 +199,11 @@ impl Transport for Telegram {
             Outcome::Sent { .. } | Outcome::Permanent { .. } | Outcome::Retry { .. } => Updated::Finally,
         }
     }
+}
+
+/// Each chat numbers its messages. The rest tells chats apart without naming them.
+fn receipt(id: impl std::fmt::Display, chat: i64) -> String {
+    format!("{id}/{}", chat.rem_euclid(CHATS))
 }
 
 fn post(message: &Message, chat: i64) -> Value {
@@ -306,7 +304,7 @@ impl Update {
         if let Some(id) = query["id"].as_str() {
             let chosen = || {
                 let (choice, token) = query["data"].as_str()?.split_once(' ')?;
-                let (choice, _) = Choice::parse(choice).filter(|_| is_private(query, &query["message"]))?;
+                let choice = Choice::parse(choice).filter(|_| is_private(query, &query["message"]))?;
                 Some(Received::Choice { id: format!("{ID}{id}"), token: token.to_owned(), choice })
             };
             return Some(chosen().map_or_else(|| Self::Foreign { query: id.to_owned() }, Self::Answered));
@@ -324,6 +322,10 @@ impl Update {
             channel: Channel::Telegram,
             from: chat.to_string(),
             text: text.to_owned(),
+            written_at: message["date"]
+                .as_i64()
+                .map(|seconds| Timestamp::from_millis(seconds.saturating_mul(1000))),
+            reply_to: message["reply_to_message"]["message_id"].as_i64().map(|id| receipt(id, chat)),
         }))
     }
 }
@@ -335,12 +337,17 @@ fn is_private(done: &Value, message: &Value) -> bool {
 
 #[async_trait]
 impl Polled for Telegram {
-    async fn next(&self) -> Vec<Received> {
-        let updates = match self.updates().await {
+    fn name(&self) -> Option<&'static str> {
+        Some("telegram")
+    }
+
+    /// The position is the first update that is not handled yet.
+    async fn next(&self, awaited: &Awaited<'_>) -> Poll {
+        let updates = match self.updates(awaited.position.and_then(|it| it.parse().ok())).await {
             Ok(updates) => updates,
             Err((reason, todo)) => {
                 self.pause.after_failure(&reason, todo).await;
-                return Vec::new();
+                return Poll::failed();
             }
         };
         self.pause.succeeded();
@@ -361,10 +368,7 @@ impl Polled for Telegram {
             }
         }
         let latest = updates.iter().filter_map(|update| update["update_id"].as_i64()).max();
-        if let Some(latest) = latest {
-            *self.offset.lock() = Some(latest + 1);
-        }
-        received
+        Poll { position: latest.map(|latest| (latest + 1).to_string()), ..Poll::of(received) }
     }
 
     async fn respond(&self, to: &Received, said: &str) {

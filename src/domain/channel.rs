@@ -318,6 +318,11 @@ impl Channel {
         self.spec().provider != Provider::Missing
     }
 
+    /// Whether the state keeps its latest messages to each user. The others go to programs and terminals, unbundled.
+    pub fn has_conversations(self) -> bool {
+        self.spec().bundles
+    }
+
     /// Those that contact methods of users can have.
     pub fn of_users() -> impl Iterator<Item = Self> {
         Self::ALL.iter().copied().filter(|channel| *channel != Self::Subscription)

@@ -14,6 +14,8 @@ use strum::VariantNames;
 use uuid::Uuid;
 
 use super::action::UndoResult;
+use super::answer::poll::PollChange;
+use super::answer::{Answer, AnswerResult};
 use super::desired::Desired;
 use super::event::DedupKey;
 use super::forward::queue::Progress;
@@ -396,6 +398,13 @@ pub enum Operation {
     },
     /// From format 5 on.
     AdvanceForward(Box<Progress>),
+    /// Decide what an answer means, and do that. From format 6 on.
+    ReceiveAnswer(Box<Answer>),
+    /// From format 6 on.
+    ChangePoll {
+        provider: Arc<str>,
+        change: PollChange,
+    },
 }
 
 /// Initial contents of an installation.
@@ -698,6 +707,8 @@ pub enum CommandOutput {
     /// A new link or status update, with the index of its log entry.
     Entry(IncidentNumber, u32),
     Undone(Box<UndoResult>),
+    /// From format 6 on.
+    Answered(Box<AnswerResult>),
     Changed,
     /// Everything was as requested already.
     Unchanged,

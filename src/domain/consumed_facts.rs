@@ -115,6 +115,11 @@ impl incidents::fact::FactName {
             | Self::OutageNoticed
             | Self::InformationNoted
             | Self::ShiftsWatched
+            | Self::ForwardQueued
+            | Self::MessageNoted
+            | Self::MessageUndelivered
+            | Self::AnswerDecided
+            | Self::PollChanged
             | Self::AnswerReceived => false,
         }
     }
@@ -124,7 +129,10 @@ impl notify::FactName {
     /// Whether the incidents stage records it. The others are about providers.
     pub fn concerns_incidents(self) -> bool {
         match self {
-            Self::NotificationEnded | Self::NotificationsCancelled | Self::PageSettled => true,
+            Self::NotificationEnded
+            | Self::NotificationsCancelled
+            | Self::PageSettled
+            | Self::MessageNoted => true,
             Self::PagePlanned
             | Self::PageCheckPlanned
             | Self::NotificationPlanned

@@ -10,8 +10,15 @@
 /// incident pages can be revoked, and users' keys sealed with another key. 4: new kinds of objects share their facts, there are
 /// more channels, answers to messages name the contact method, reports of providers are followed, and
 /// users and team channels are told of changes of status and of shifts. 5: settings of integrations, change events,
-/// events with directions, and all that [`MOVING_IN`] names.
-pub const NEWEST: u16 = 5;
+/// events with directions, and all that [`MOVING_IN`] names. 6: all that [`CONVERSATIONS`] names.
+pub const NEWEST: u16 = 6;
+
+/// The first format in which the state has the messages to users, their answers, the positions of polling, and facts say
+/// what is forwarded.
+pub const CONVERSATIONS: u16 = 6;
+
+/// The first format in which links can be revoked.
+pub(crate) const LINKS_FORMAT: u16 = 3;
 
 /// The first format with settings of integrations, change events and directions.
 pub const SENDERS: u16 = 5;

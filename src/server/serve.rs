@@ -2,6 +2,7 @@
 
 mod endpoints;
 mod forwarding;
+mod polling;
 
 use std::sync::Arc;
 use std::time::Duration;

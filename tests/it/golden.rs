@@ -98,6 +98,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
             "4/notices-incidents.jsonl",
             "5/senders-incidents.jsonl",
             "5/moving-in-incidents.jsonl",
+            "6/answers-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );
@@ -130,6 +131,7 @@ fn snapshots_of_incidents_are_read() {
     records.extend(lines("2/snapshot-incidents.jsonl"));
     records.extend(lines("2/taken-snapshot.jsonl"));
     records.extend(lines("3/links-snapshot.jsonl"));
+    records.extend(lines("6/answers-snapshot.jsonl"));
     let parsed: Vec<snapshot::Record> =
         records.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
     let again: Vec<Value> = parsed.iter().map(|record| serde_json::to_value(record).unwrap()).collect();
@@ -149,6 +151,7 @@ fn facts_of_notifications_are_read() {
         "2/notify.jsonl",
         "4/answers-notify.jsonl",
         "4/checks-notify.jsonl",
+        "6/answers-notify.jsonl",
     ];
     let facts: Vec<notify::Fact> = read_facts(&files, &JournalName::notify());
     assert_eq!(serialized_names(&facts), variant_names("src/domain/notify/fact.rs", "Fact"));
@@ -194,6 +197,7 @@ fn commands_are_read() {
         "4/webhooks-commands.jsonl",
         "4/answers-commands.jsonl",
         "5/moving-in-commands.jsonl",
+        "6/answers-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))

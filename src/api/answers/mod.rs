@@ -1,21 +1,21 @@
-//! Answers to messages. Whatever way they come, each is one command of the user who got the message, for the incidents
-//! that the message was about; and whoever answers learns how things stand now.
+//! Answers to messages. Whatever way they come, each is stored as a command, and `domain` decides what it means.
 //!
-//! - `answerer`: who answers, and about what.
-//! - `choose`: how an answer becomes a command.
-//! - `standing`: how an incident stands, in the words for whoever answers.
-//! - `callbacks`: requests of providers, and providers that are polled.
-//! - `mail`: replies to mails.
+//! - `intake`: stores answers and reports.
+//! - `callbacks`: requests of providers; `polling`: providers that are asked; `mail`: replies to mails.
+//! - `reply`: a result, in the words for whoever answers; `standing`: how an incident stands.
 //! - `ringing`: messages that ring until somebody answers.
 //! - `page`: the page behind the link in a message; `page_content`: what it shows.
 
-pub(super) mod answerer;
 pub(super) mod callbacks;
-mod choose;
+mod intake;
 mod mail;
 pub(super) mod page;
 mod page_content;
+mod polling;
+mod reply;
 mod ringing;
 mod standing;
 
-pub use callbacks::poll;
+pub use intake::{Handled, Intake};
+pub use polling::{Peers, Polling, Wording};
+pub use ringing::follow as follow_ringing;

@@ -12,13 +12,11 @@ use axum::extract::{ConnectInfo, Form, FromRequest as _, Path, Request, State as
 use axum::response::{Html, IntoResponse as _, Response};
 use http::{HeaderMap, HeaderName, StatusCode, header};
 use pd_base::encoding::quoted;
-use pd_domain::answer::{Choice, SNOOZE_DEFAULT};
+use pd_domain::answer::{AnswerResult, Choice, Effect, Refusal, SNOOZE_DEFAULT, Said};
 use serde::Deserialize;
 
-use super::answerer::{Answerer, TokenError};
-use super::callbacks::refusal;
-use super::choose::ChoiceError;
-use super::page_content::{self, Notice};
+use super::page_content::{self, Answerer, Notice};
+use super::reply::{INVALID_TOKEN, nothing_done, refusal};
 use super::standing::Reader;
 use crate::deps::SubmitError;
 use crate::rest::context::Api;
@@ -80,9 +78,10 @@ impl Pressed {
             "resolve" => (Choice::Resolve, "Resolve"),
             "escalate" => (Choice::Escalate, "Escalate"),
             "snooze" => (Choice::Snooze(snooze.unwrap_or(SNOOZE_DEFAULT)), "Snooze"),
-            "note" => {
-                (Choice::Note(self.text.clone().filter(|text| !text.trim().is_empty())?), "Add the note")
-            }
+            "note" => (
+                Choice::Note(self.text.as_deref().filter(|text| !text.trim().is_empty())?.into()),
+                "Add the note",
+            ),
             "worth_it" => (Choice::Rate(true), "It was worth it"),
             "not_worth_it" => (Choice::Rate(false), "It was not worth it"),
             "join" => (Choice::Join, "I will help"),
@@ -120,24 +119,26 @@ pub(crate) async fn act(
         let text = "The browser did not send a valid choice. Open the link again.";
         return notice(StatusCode::BAD_REQUEST, &Notice::new("Nothing was done", text));
     };
-    let is_fresh = api.deps.clock.now().since(answerer.sent_at) < SCAN_TIME;
+    let is_fresh = api.deps.clock.now().since(answerer.grant.sent_at) < SCAN_TIME;
     if is_fresh && !is_known && pressed.sure.is_none() {
         let text = "Tap once more: programs that check messages press buttons, too. After this, your browser is known.";
         let again = Notice { button: Some((label, pressed.fields())), ..Notice::new("Not done yet", text) };
         return notice(StatusCode::OK, &again);
     }
-    let id =
-        pressed.form.as_ref().map(|form| format!("{}:{form}:{}", answerer.contact_method, key_part(&choice)));
-    match answerer.choose(&api.deps, &choice, id.as_deref()).await {
-        Ok(()) => done(&token),
-        Err(ChoiceError::Rejected(reason)) => {
-            page(&api, &answerer, &reader, Some(format!("Nothing was done: {reason}"))).await
+    let id = pressed
+        .form
+        .as_ref()
+        .map(|form| format!("{}:{form}:{}", answerer.grant.contact_method, key_part(&choice)));
+    match api.deps.answers.answer(answerer.grant.clone(), Said::Choice(choice), id.as_deref()).await {
+        Ok(AnswerResult { effect: Effect::Refused(why), .. }) => {
+            page(&api, &answerer, &reader, Some(nothing_done(&why))).await
         }
-        Err(ChoiceError::NotProcessed(SubmitError::Pending { .. })) => {
+        Ok(_) => done(&token),
+        Err(SubmitError::Pending { .. }) => {
             let text = "It is not processed yet. Open the link again in a minute, to see how things stand.";
             notice(StatusCode::ACCEPTED, &Notice::new("Your answer is stored", text))
         }
-        Err(ChoiceError::NotProcessed(error)) => {
+        Err(error) => {
             tracing::warn!(%error, "an answer to a message could not be stored");
             let text = "The server could not store your answer. Tap to try again.";
             let again = Notice { button: Some((label, pressed.fields())), ..Notice::new("NOT done", text) };
@@ -165,20 +166,22 @@ fn reader(api: &Api, answerer: &Answerer, request: &Request) -> Reader {
 
 /// Whoever the token belongs to, or what the page says if it permits nothing.
 fn answerer(api: &Api, token: &str, request: &Request) -> Result<Answerer, (StatusCode, Notice)> {
-    let state = Arc::clone(&api.deps.incidents.borrow());
-    Answerer::of_token(&api.deps, &state, token).map_err(|error| {
-        let (status, heading) = match error {
-            TokenError::Invalid => (StatusCode::FORBIDDEN, "This link is damaged"),
-            TokenError::Expired => (StatusCode::GONE, "This link has expired"),
-            TokenError::Removed => (StatusCode::GONE, "This link has ended"),
-        };
-        if error == TokenError::Invalid && are_too_many(api, request) {
+    let refused = |status, heading, why: &str| {
+        (status, Notice::new(heading, format!("{why} Open the link in the latest message, or use pd show.")))
+    };
+    let Some(grant) = api.deps.keyring.read_answer(token) else {
+        let heading = "This link is damaged";
+        if are_too_many(api, request) {
             let text = "Too many invalid links were opened from your network. Try again in a minute.";
-            return (StatusCode::TOO_MANY_REQUESTS, Notice::new(heading, text));
+            return Err((StatusCode::TOO_MANY_REQUESTS, Notice::new(heading, text)));
         }
-        let text = format!("{} Open the link in the latest message, or use pd show.", refusal(error));
-        (status, Notice::new(heading, text))
-    })
+        return Err(refused(StatusCode::FORBIDDEN, heading, INVALID_TOKEN));
+    };
+    match grant.owner(&api.deps.answers.state(), api.deps.clock.now()) {
+        Ok(user) => Ok(Answerer { user: Arc::clone(user), grant }),
+        Err(why @ Refusal::Removed) => Err(refused(StatusCode::GONE, "This link has ended", &refusal(&why))),
+        Err(why) => Err(refused(StatusCode::GONE, "This link has expired", &refusal(&why))),
+    }
 }
 
 /// Counts an invalid link.
@@ -270,7 +273,7 @@ mod tests {
             (Choice::Rate(false), "Rate(false)"),
             (Choice::Snooze(Duration::ZERO), "Snooze(0ns)"),
             (Choice::Snooze(SNOOZE_DEFAULT), "Snooze(3600s)"),
-            (Choice::Note("it's \"Å\"\r\n\\".to_owned()), r#"Note("it's \"Å\"\r\n\\")"#),
+            (Choice::Note("it's \"Å\"\r\n\\".into()), r#"Note("it's \"Å\"\r\n\\")"#),
         ] {
             assert_eq!(key_part(&choice), part);
         }

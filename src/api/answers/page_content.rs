@@ -5,15 +5,15 @@ use std::sync::Arc;
 use askama::Template;
 use bytes::Bytes;
 use pd_base::details::{Details, Part};
+use pd_domain::answer::{AnswerGrant, may_answer, may_defer, next_level};
 use pd_domain::format::MOVING_IN;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{Incident, LogEntry, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::responder::{Reply, Responder};
-use pd_domain::user::Urgency;
-use pd_pipeline::keyring::answers::AnswerGrant;
+use pd_domain::user::{Urgency, User};
+use pd_pipeline::keyring::answers::INCIDENTS_MAX;
 
-use super::answerer::Answerer;
 use super::standing::{self, Reader};
 use crate::incidents::LoadedIncident;
 use crate::incidents::incident_page::latest_details;
@@ -26,6 +26,38 @@ use crate::view::View;
 const EVENTS_MAX: usize = 5;
 const DETAILS_BYTES_MAX: usize = 4 * 1024;
 const ENTRIES_MAX: usize = 20;
+
+/// Whoever has a valid token.
+pub(super) struct Answerer {
+    pub(super) user: Arc<User>,
+    pub(super) grant: AnswerGrant,
+}
+
+impl Answerer {
+    /// One that ends when theirs does.
+    fn token_for(&self, api: &Api, incidents: Vec<IncidentNumber>) -> String {
+        api.deps.keyring.sign_answer(&AnswerGrant { incidents, ..self.grant.clone() })
+    }
+
+    fn others(&self, api: &Api, state: &State) -> Option<Others> {
+        let mut others =
+            state.waiting_for(self.user.id).filter(|it| self.grant.incidents.binary_search(it).is_err());
+        let first: Vec<_> = others.by_ref().take(INCIDENTS_MAX).collect();
+        let text = match first.len() + others.count() {
+            0 => return None,
+            1 => "1 more incident waits for you".to_owned(),
+            count => format!("{count} more incidents wait for you"),
+        };
+        Some(Others { text, token: self.token_for(api, first) })
+    }
+}
+
+/// The incidents that wait for the reader besides those of the page.
+struct Others {
+    text: String,
+    /// Of the page that lists them.
+    token: String,
+}
 
 /// A page with one text, and perhaps one button.
 #[derive(Template)]
@@ -67,6 +99,7 @@ struct IncidentPage {
     /// Identifies the form of a note.
     form: String,
     buttons: Buttons,
+    others: Option<Others>,
 }
 
 /// Which buttons there are.
@@ -93,6 +126,7 @@ struct ListPage {
     /// How many nobody has acknowledged.
     triggered: usize,
     rows: Vec<Row>,
+    others: Option<Others>,
     as_of: String,
 }
 
@@ -112,7 +146,7 @@ pub(super) async fn render(
     said: Option<String>,
 ) -> Result<Bytes, String> {
     let state = Arc::clone(&api.deps.incidents.borrow());
-    let html = match answerer.incidents.as_slice() {
+    let html = match answerer.grant.incidents.as_slice() {
         [] => test_page(&state, answerer).html(),
         [number] => match standing::load(&api.deps, &state, *number).await {
             Ok(found) => incident_page(api, &state, answerer, reader, (&found, said)).await,
@@ -126,7 +160,7 @@ pub(super) async fn render(
 /// Behind the link in a test, which is about no incident.
 fn test_page(state: &State, answerer: &Answerer) -> Notice {
     let user = state.users.get(&answerer.user.id);
-    let method = user.and_then(|user| user.contact_method(answerer.contact_method));
+    let method = user.and_then(|user| user.contact_method(answerer.grant.contact_method));
     if method.is_some_and(|method| method.health.unverified)
         || state.unanswered_test(answerer.user.id).is_some()
     {
@@ -161,6 +195,7 @@ async fn incident_page(
         full_url: view.incident_page(incident.number),
         as_of: as_of(&view, reader),
         form: api.deps.ids.uuid(view.now).simple().to_string(),
+        others: answerer.others(api, state),
         buttons: match found {
             LoadedIncident::Live(incident) => buttons(&view, state, answerer, incident),
             LoadedIncident::Archived(_) => Buttons::default(),
@@ -184,6 +219,9 @@ fn facts(view: &View<'_>, incident: &Incident, reader: &Reader) -> Vec<(&'static
 }
 
 fn buttons(view: &View<'_>, state: &State, answerer: &Answerer, incident: &Incident) -> Buttons {
+    if !may_answer(&answerer.user, incident) {
+        return Buttons::default();
+    }
     let rate = state.format >= MOVING_IN
         && incident.status != Status::Triggered
         && !incident.ratings().contains_key(&answerer.user.id);
@@ -198,8 +236,8 @@ fn buttons(view: &View<'_>, state: &State, answerer: &Answerer, incident: &Incid
     Buttons {
         help,
         acknowledge: incident.status == Status::Triggered,
-        snooze: answerer.may_defer(incident),
-        escalate: answerer.next_level(state, incident),
+        snooze: may_defer(answerer.user.id, incident),
+        escalate: next_level(state, answerer.user.id, incident),
         note: true,
         resolve: true,
         rate,
@@ -215,18 +253,13 @@ fn list(
     said: Option<String>,
 ) -> Result<String, String> {
     let view = reader.view(&api.deps, state, None).ok_or("the installation is not set up")?;
-    let mut numbers = answerer.incidents.clone();
+    let mut numbers = answerer.grant.incidents.clone();
     numbers.sort_by_key(|number| {
         let incident = state.incidents.get(number);
         incident.map_or((3, None), |it| (rank(&it.status), Some(it.urgency)))
     });
     let row = |number: IncidentNumber| {
-        let grant = AnswerGrant {
-            contact_method: answerer.contact_method,
-            incidents: vec![number],
-            sent_at: answerer.sent_at,
-        };
-        let token = api.deps.keyring.sign_answer(&grant);
+        let token = answerer.token_for(api, vec![number]);
         let (title, mark, status) = match state.incidents.get(&number) {
             Some(incident) => {
                 (incident.title.to_string(), mark(&incident.status), reader.status(&view, incident))
@@ -243,6 +276,7 @@ fn list(
         said,
         triggered: numbers.iter().filter(is_triggered).count(),
         rows: numbers.iter().copied().map(row).collect(),
+        others: answerer.others(api, state),
         as_of: as_of(&view, reader),
     };
     page.render().map_err(|error| error.to_string())

@@ -12,12 +12,12 @@ use pd_base::backoff::Backoff;
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
 use pd_channels::answers::{RingingMessage, Rings, Silence};
+use pd_domain::answer::AnswerGrant;
 use pd_domain::channel::Channel;
 use pd_domain::id::{ContactMethodId, IncidentNumber, LongId, UserId};
 use pd_domain::incident::{Agent, Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::notify::limits::CLOCK_SKEW_MAX;
-use pd_pipeline::keyring::answers::AnswerGrant;
 
 use crate::deps::Deps;
 
@@ -43,7 +43,7 @@ struct SentMessage {
 }
 
 /// Follows the messages of a provider, for ever.
-pub(super) async fn follow(deps: &Deps, provider: &dyn Rings) {
+pub async fn follow(deps: &Deps, provider: &dyn Rings) {
     let mut incidents = deps.incidents.clone();
     let mut silenced: BTreeSet<Silence> = BTreeSet::new();
     let (mut retry_at, mut backoff) = (Duration::ZERO, Backoff::new(RETRY_MIN, RETRY_MAX));
@@ -51,14 +51,12 @@ pub(super) async fn follow(deps: &Deps, provider: &dyn Rings) {
         let state = Arc::clone(&incidents.borrow_and_update());
         let since = deps.clock.now().minus(provider.duration() + CLOCK_SKEW_MAX);
         let sent = sent_messages(&state, provider.channel(), since);
-        let revoked_at = state.links_revoked_at;
-        drop(state);
         let (needed, vain): (BTreeMap<_, _>, BTreeMap<_, _>) =
             sent.into_iter().partition(|(_, message)| message.is_needed);
         let idle = needed.is_empty();
-        let processes = u32::try_from(deps.peers.borrow().len()).unwrap_or(u32::MAX).max(1);
-        let ringing = needed.into_iter().filter_map(|it| ringing(deps, it, revoked_at));
-        provider.watch(ringing.collect(), processes);
+        let ringing = needed.into_iter().filter_map(|it| ringing(deps, &state, it));
+        provider.watch(ringing.collect());
+        drop(state);
 
         silenced.retain(|what| vain.contains_key(what));
         if deps.clock.monotonic() >= retry_at {
@@ -83,14 +81,10 @@ pub(super) async fn follow(deps: &Deps, provider: &dyn Rings) {
     }
 }
 
-fn ringing(
-    deps: &Deps,
-    (what, message): (Silence, SentMessage),
-    revoked_at: Timestamp,
-) -> Option<RingingMessage> {
+fn ringing(deps: &Deps, state: &State, (what, message): (Silence, SentMessage)) -> Option<RingingMessage> {
     let Silence::Message(receipt) = what else { return None };
     let SentMessage { contact_method, sent_at, incidents, .. } = message;
-    let grant = AnswerGrant::new(contact_method, incidents, sent_at, revoked_at);
+    let grant = AnswerGrant::new(state, contact_method, incidents, sent_at);
     let token = deps.keyring.sign_answer(&grant);
     Some(RingingMessage { receipt, token })
 }

@@ -7,6 +7,7 @@ use http::{HeaderMap, Uri};
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
+use pd_domain::answer::Listed;
 use pd_domain::event::ellipsis;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{Agent, ClosedIncident, Incident, ResolveReason, Status};
@@ -14,7 +15,6 @@ use pd_domain::incidents::state::State;
 use pd_domain::privacy::Viewer;
 use pd_domain::user::User;
 
-use super::answerer::Answerer;
 use crate::deps::Deps;
 use crate::incidents::LoadedIncident;
 use crate::incidents::timeline_text::agent_name;
@@ -22,8 +22,6 @@ use crate::rest::links::Links;
 use crate::rest::query::Query;
 use crate::view::View;
 
-/// Further incidents are only counted in a reply.
-const LINES_MAX: usize = 5;
 const TITLE_CHARS_MAX: usize = 60;
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -121,16 +119,13 @@ pub(super) async fn load(
     }
 }
 
-/// A line for each incident of a message, as far as a text message has room.
-pub(super) async fn summary(deps: &Deps, answerer: &Answerer) -> String {
-    if answerer.incidents.is_empty() {
-        return "Thank you: pd can reach you here.".to_owned();
-    }
+/// A line for each incident, as far as a text message has room.
+pub(super) async fn lines(deps: &Deps, user: &Arc<User>, incidents: &Listed) -> Vec<String> {
     let state = Arc::clone(&deps.incidents.borrow());
     let links = Links::of(&deps.settings, &Uri::default(), &HeaderMap::new());
-    let reader = Reader::new(&answerer.user, links);
+    let reader = Reader::new(user, links);
     let mut lines = Vec::new();
-    for number in answerer.incidents.iter().take(LINES_MAX) {
+    for number in &incidents.first {
         lines.push(match load(deps, &state, *number).await {
             Ok(found) => {
                 let incident = found.incident();
@@ -141,8 +136,8 @@ pub(super) async fn summary(deps: &Deps, answerer: &Answerer) -> String {
             Err(why) => format!("#{number} {why}"),
         });
     }
-    if answerer.incidents.len() > LINES_MAX {
-        lines.push(format!("and {} more", answerer.incidents.len() - LINES_MAX));
+    if incidents.more > 0 {
+        lines.push(format!("and {} more", incidents.more));
     }
-    lines.join("\n")
+    lines
 }

@@ -165,11 +165,18 @@ impl Source {
         let id = format!("{gateway}:{}", found(id)?.ok_or_else(|| missing("id"))?);
         if let Some(from) = found(from)? {
             let from = if self.channel == Channel::Gateway { format!("{gateway}:{from}") } else { from };
-            return Ok(Some(Received::Text { id, channel: self.channel, from, text }));
+            return Ok(Some(Received::Text {
+                id,
+                channel: self.channel,
+                from,
+                text,
+                written_at: None,
+                reply_to: None,
+            }));
         }
         let token = token.ok_or_else(|| missing("sender"))?;
         // Such as a key that somebody pressed.
-        let (choice, _) = Choice::parse(&text).ok_or_else(|| missing("answer that is known"))?;
+        let choice = Choice::parse(&text).ok_or_else(|| missing("answer that is known"))?;
         Ok(Some(Received::Choice { id, token, choice }))
     }
 }
@@ -235,6 +242,8 @@ mod tests {
         let elks = answers(FORM, Channel::Sms);
         let proven = "?name=elks&secret=s3cret&token=t1";
         let text = Received::Text {
+            written_at: None,
+            reply_to: None,
             id: "elks:s1".to_owned(),
             channel: Channel::Sms,
             from: "+4670".to_owned(),

@@ -18,7 +18,7 @@ use tokio::sync::{Mutex, mpsc};
 use url::form_urlencoded;
 
 use super::blocks::escape;
-use crate::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Polled, Received};
+use crate::answers::{Awaited, Callback, CallbackError, CallbackResponse, Callbacks, Poll, Polled, Received};
 use crate::provider_client::ProviderClient;
 
 /// Maximum difference between Slack's clock and ours, in seconds. An older request may be a recorded one.
@@ -92,7 +92,7 @@ pub(super) fn pressed(payload: &Value) -> Vec<Received> {
     }
     let message = payload["container"]["message_ts"].as_str().unwrap_or_default();
     let choice = |action: &Value| {
-        let (choice, _) = Choice::parse(action["action_id"].as_str()?)?;
+        let choice = Choice::parse(action["action_id"].as_str()?)?;
         let id = format!("slack:{message}:{}", action["action_ts"].as_str()?);
         Some(Received::Choice { id, token: action["value"].as_str()?.to_owned(), choice })
     };
@@ -151,12 +151,16 @@ impl Replies {
 /// Receives nothing: this is where the queue is emptied.
 #[async_trait]
 impl Polled for Replies {
-    async fn next(&self) -> Vec<Received> {
+    fn name(&self) -> Option<&'static str> {
+        None
+    }
+
+    async fn next(&self, _: &Awaited<'_>) -> Poll {
         let mut queue = self.queue.lock().await;
         if let Some(Some(reply)) = within(&*self.clock, POLL_TIME, queue.recv()).await {
             self.send(reply).await;
         }
-        Vec::new()
+        Poll::default()
     }
 
     async fn respond(&self, _: &Received, _: &str) {}

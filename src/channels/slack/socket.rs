@@ -24,7 +24,7 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 
 use super::buttons::{Replies, Reply, pressed};
 use super::web_api::{CallError, WebApi};
-use crate::answers::{Polled, Received};
+use crate::answers::{Awaited, Poll, Polled, Received};
 use crate::http_client::causes;
 
 /// Slack sends a ping more often than this, so a longer silence means that the connection is lost.
@@ -132,15 +132,19 @@ impl Socket {
 
 #[async_trait]
 impl Polled for Socket {
-    async fn next(&self) -> Vec<Received> {
+    fn name(&self) -> Option<&'static str> {
+        None
+    }
+
+    async fn next(&self, _: &Awaited<'_>) -> Poll {
         let mut connection = self.connection.lock().await;
         connection.envelopes.clear();
         let before = connection.received;
         let error = match within(&*self.clock, SILENCE_MAX, self.read(&mut connection)).await {
-            Some(Ok(received)) => return received,
+            Some(Ok(received)) => return Poll::of(received),
             Some(Err(error)) => error,
             // Only pings.
-            None if connection.received > before => return Vec::new(),
+            None if connection.received > before => return Poll::default(),
             None => "Slack is silent".to_owned(),
         };
         connection.socket = None;
@@ -151,7 +155,7 @@ impl Polled for Socket {
             self.clock.sleep(backoff.next_limit()).await;
         }
         connection.failures = connection.failures.saturating_add(1);
-        Vec::new()
+        Poll::default()
     }
 
     async fn respond(&self, to: &Received, said: &str) {

@@ -1,5 +1,6 @@
 //! What Twilio calls `/answers/twilio` for: text messages and pressed keys, and reports of what did not arrive.
 
+use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
 use pd_domain::event::ellipsis;
 use url::form_urlencoded;
@@ -73,7 +74,7 @@ impl Callbacks for SignedCallbacks {
             ("", "") => return Err(CallbackError::Invalid("neither a message nor a call".to_owned())),
             ("", call) => answer_of_call(&fields, call),
             (sid, _) => match fields.get("MessageStatus") {
-                "" | "receiving" | "received" => incoming(sid, fields.get("From"), fields.get("Body")),
+                "" | "receiving" | "received" => incoming(sid, fields.get("From"), fields.get("Body"), None),
                 status => report(&fields, sid, status),
             },
         };
@@ -111,12 +112,12 @@ impl Callbacks for SignedCallbacks {
 }
 
 /// A text message that somebody wrote; `None`: it is for Twilio.
-pub(super) fn incoming(sid: &str, from: &str, text: &str) -> Option<Received> {
+pub(super) fn incoming(sid: &str, from: &str, text: &str, written_at: Option<Timestamp>) -> Option<Received> {
     if CONTROL_WORDS.contains(&text.trim().to_uppercase().as_str()) {
         return None;
     }
     let (id, from, text) = (sid.to_owned(), from.to_owned(), text.to_owned());
-    Some(Received::Text { id, channel: Channel::Sms, from, text })
+    Some(Received::Text { id, channel: Channel::Sms, from, text, written_at, reply_to: None })
 }
 
 fn answer_of_call(fields: &Fields, sid: &str) -> Option<Received> {
@@ -174,7 +175,17 @@ mod tests {
             |body| [("MessageSid", "SM1"), ("SmsStatus", "received"), ("From", "+49170"), ("Body", body)];
         let (received, response) = call("", &text("4"), &["#7 a<b: acknowledged by you"]);
         let (id, from) = ("SM1".to_owned(), "+49170".to_owned());
-        assert_eq!(received, [Received::Text { id, channel: Channel::Sms, from, text: "4".to_owned() }]);
+        assert_eq!(
+            received,
+            [Received::Text {
+                id,
+                channel: Channel::Sms,
+                from,
+                text: "4".to_owned(),
+                written_at: None,
+                reply_to: None
+            }]
+        );
         assert!(response.contains("<Message>#7 a&lt;b: acknowledged by you</Message>"), "{response}");
         for word in ["STOP", " stop ", "Help"] {
             let (received, response) = call("", &text(word), &[]);

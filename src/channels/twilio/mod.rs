@@ -18,7 +18,7 @@ use serde_json::Value;
 use url::Url;
 
 use self::callbacks::SignedCallbacks;
-use self::polling::{Poller, SentMessages};
+use self::polling::Poller;
 pub use self::settings::{Sender, Settings};
 use pd_base::clock::SharedClock;
 use pd_pipeline::notify::transport::{Message, Outcome};
@@ -66,7 +66,6 @@ pub(super) fn connect(settings: &Settings, clock: &SharedClock) -> Result<Servic
         login,
         callbacks: settings.callbacks,
         clock: Arc::clone(clock),
-        sent: SentMessages::default(),
     });
     let sms = settings.from.clone().map(|from| Arc::new(Sms { twilio: Arc::clone(&twilio), from }));
     let phone = settings.voice_from.clone().map(|from| Arc::new(Voice { twilio: Arc::clone(&twilio), from }));
@@ -87,8 +86,6 @@ struct Twilio {
     /// Whether Twilio can call this installation.
     callbacks: bool,
     clock: SharedClock,
-    /// Whose reports Twilio has to be asked for.
-    sent: SentMessages,
 }
 
 impl Twilio {
@@ -118,13 +115,6 @@ impl Twilio {
     fn report_url(&self, message: &Message) -> Option<String> {
         let token = message.token.as_ref().filter(|_| self.callbacks)?;
         Some(format!("{}/answers/{NAME}?token={token}", message.public_url))
-    }
-
-    /// Remembers a message whose report has to be asked for.
-    fn await_report(&self, outcome: &Outcome, message: &Message, resource: &'static str) {
-        if let (Outcome::Sent { receipt }, false) = (outcome, self.callbacks) {
-            self.sent.add(resource, receipt, message, self.clock.monotonic());
-        }
     }
 }
 

@@ -1,14 +1,15 @@
 //! Asks Twilio for answers and reports, where it cannot call this installation.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
+use pd_domain::channel::Channel;
 use pd_domain::event::ellipsis;
-use pd_pipeline::notify::transport::{Message, Outcome};
+use pd_pipeline::notify::transport::Outcome;
 use serde_json::Value;
 use url::form_urlencoded::Serializer;
 
@@ -17,180 +18,129 @@ use super::errors::failure;
 use super::settings::Sender;
 use super::sms::{Sms, fitting};
 use super::{NAME, Twilio};
-use crate::answers::{Polled, Received};
+use crate::answers::{Awaited, AwaitedMessage, Poll, Polled, Received};
 use crate::poll_pause::PollPause;
 
 /// The pause while answers are likely: a message was sent lately.
 const PAUSE: Duration = Duration::from_secs(5);
-const PAUSE_IDLE: Duration = Duration::from_secs(30);
+/// So many of these pauses otherwise.
+const IDLE_PAUSES: u32 = 6;
 const LATELY: Duration = Duration::from_secs(15 * 60);
-/// How long after a message its report counts.
-const REPORT_TIME: Duration = Duration::from_secs(60 * 60);
-/// Texts that came while no process ran are answers, too. Their ids are known for longer, so that none acts twice.
-const TEXTS_SINCE: Duration = Duration::from_secs(30 * 60);
+/// Texts are read from so long before the position on: the list may show a text after later ones.
+const OVERLAP: Duration = Duration::from_secs(30 * 60);
 /// Maximum number of requests for reports at once, and for pages of texts.
 const REPORTS_MAX: usize = 3;
 const PAGES_MAX: usize = 3;
-const SENT_MAX: usize = 1_000;
-/// Replies to one message. Some recipients are machines that answer each.
-const REPLIES_MAX: u8 = 5;
-
-struct SentMessage {
-    /// `Messages` or `Calls`.
-    resource: &'static str,
-    sid: String,
-    to: String,
-    token: Option<String>,
-    /// All by the monotonic clock.
-    sent_at: Duration,
-    /// `None`: its report is known.
-    check_at: Option<Duration>,
-    replies: u8,
-}
-
-/// What this process has sent during the last hour.
-#[derive(Default)]
-pub(super) struct SentMessages(Mutex<VecDeque<SentMessage>>);
-
-impl SentMessages {
-    pub(super) fn add(&self, resource: &'static str, sid: &str, message: &Message, now: Duration) {
-        self.with(now, |sent| {
-            if sent.len() >= SENT_MAX {
-                sent.pop_front();
-            }
-            sent.push_back(SentMessage {
-                resource,
-                sid: sid.to_owned(),
-                to: message.to.address.clone(),
-                token: message.token.clone(),
-                sent_at: now,
-                check_at: message.token.as_ref().map(|_| now + 2 * PAUSE),
-                replies: 0,
-            });
-        });
-    }
-
-    fn with<R>(&self, now: Duration, work: impl FnOnce(&mut VecDeque<SentMessage>) -> R) -> R {
-        let mut sent = self.0.lock();
-        while sent.front().is_some_and(|it| now.saturating_sub(it.sent_at) > REPORT_TIME) {
-            sent.pop_front();
-        }
-        work(&mut sent)
-    }
-
-    /// The messages whose report is due: resource, SID and token.
-    fn due(&self, now: Duration) -> Vec<(&'static str, String, String)> {
-        self.with(now, |sent| {
-            let due = sent.iter_mut().filter(|it| it.check_at.is_some_and(|at| at <= now)).take(REPORTS_MAX);
-            let take = |it: &mut SentMessage| {
-                // Less and less often: the pause is a third of the message's age.
-                it.check_at = Some(now + PAUSE.max(now.saturating_sub(it.sent_at) / 3));
-                Some((it.resource, it.sid.clone(), it.token.clone()?))
-            };
-            due.filter_map(take).collect()
-        })
-    }
-
-    /// Its report is known.
-    fn settle(&self, sid: &str, now: Duration) {
-        self.with(now, |sent| {
-            sent.iter_mut().filter(|it| it.sid == sid).for_each(|it| it.check_at = None);
-        });
-    }
-
-    /// Whether this process replies to somebody: it has written to them lately, and has not replied too often. Other
-    /// processes read the same answers, but did not write.
-    fn takes_reply(&self, to: &str, now: Duration) -> bool {
-        self.with(now, |sent| {
-            let last = sent.iter_mut().rev().find(|it| it.to == to && it.replies < REPLIES_MAX);
-            last.map(|it| it.replies += 1).is_some()
-        })
-    }
-}
 
 pub(super) struct Poller {
     twilio: Arc<Twilio>,
     sms: Option<Arc<Sms>>,
-    /// The texts that were passed on: when they came, and their SIDs.
-    seen: Mutex<BTreeSet<(Timestamp, String)>>,
+    /// When each awaited message is asked for next, by its SID; `None`: it has arrived. It only spares requests.
+    checks: Mutex<BTreeMap<Arc<str>, Option<Timestamp>>>,
     pause: PollPause,
 }
 
 impl Poller {
     pub(super) fn new(twilio: Arc<Twilio>, sms: Option<Arc<Sms>>) -> Self {
         let pause = PollPause::new(NAME, Arc::clone(&twilio.clock));
-        Self { twilio, sms, seen: Mutex::default(), pause }
+        Self { twilio, sms, checks: Mutex::default(), pause }
+    }
+
+    /// Waits until it is time to ask. Returns Twilio's messages without a report, each with its resource.
+    async fn wait(&self, awaited: &Awaited<'_>) -> Vec<(&'static str, AwaitedMessage)> {
+        let mut own = Vec::new();
+        for _ in 0..IDLE_PAUSES {
+            self.twilio.clock.sleep(PAUSE).await;
+            own = (awaited.messages)().into_iter().filter_map(|it| Some((resource(&it)?, it))).collect();
+            let now = self.twilio.clock.now();
+            if own.iter().any(|(_, message)| now.since(message.sent_at) < LATELY) {
+                break;
+            }
+        }
+        own
+    }
+
+    /// The messages whose report is due, those that have waited longest first.
+    fn due(&self, mut awaited: Vec<(&'static str, AwaitedMessage)>) -> Vec<(&'static str, AwaitedMessage)> {
+        let (now, mut checks) = (self.twilio.clock.now(), self.checks.lock());
+        let check = |it: &AwaitedMessage| {
+            checks.get(&it.receipt).copied().unwrap_or(Some(it.sent_at.plus(2 * PAUSE)))
+        };
+        *checks = awaited.iter().map(|(_, it)| (Arc::clone(&it.receipt), check(it))).collect();
+        awaited.retain(|(_, it)| checks[&it.receipt].is_some_and(|at| at <= now));
+        awaited.sort_by_key(|(_, it)| checks[&it.receipt]);
+        awaited.truncate(REPORTS_MAX);
+        for (_, it) in &awaited {
+            // Less and less often: the pause is a third of the message's age.
+            checks.insert(Arc::clone(&it.receipt), Some(now.plus(PAUSE.max(now.since(it.sent_at) / 3))));
+        }
+        awaited
     }
 
     /// Adds reports of messages that did not arrive.
-    async fn reports(&self, received: &mut Vec<Received>) -> Result<(), Outcome> {
-        for (resource, sid, token) in self.twilio.sent.due(self.twilio.clock.monotonic()) {
-            let message = self.twilio.read(&format!("{resource}/{sid}.json")).await?;
+    async fn reports(
+        &self,
+        awaited: Vec<(&'static str, AwaitedMessage)>,
+        poll: &mut Poll,
+    ) -> Result<(), Outcome> {
+        for (resource, AwaitedMessage { receipt, token, .. }) in self.due(awaited) {
+            let message = self.twilio.read(&format!("{resource}/{receipt}.json")).await?;
             let text = |key: &str| message[key].as_str().unwrap_or_default();
-            let reason = failure(text("status"), text("answered_by"), message["error_code"].as_u64());
-            if reason.is_some() || matches!(text("status"), "delivered" | "read" | "completed") {
-                self.twilio.sent.settle(&sid, self.twilio.clock.monotonic());
+            match failure(text("status"), text("answered_by"), message["error_code"].as_u64()) {
+                Some(reason) => {
+                    poll.received.push(Received::Undelivered { token, receipt: receipt.to_string(), reason })
+                }
+                None if matches!(text("status"), "delivered" | "read" | "completed") => {
+                    self.checks.lock().insert(receipt, None);
+                }
+                None => {}
             }
-            received.extend(reason.map(|reason| Received::Undelivered { token, receipt: sid, reason }));
         }
         Ok(())
     }
 
-    /// Adds new text messages to our number, the newest first.
-    async fn texts(&self, received: &mut Vec<Received>) -> Result<(), Outcome> {
-        let Some(sms) = &self.sms else { return Ok(()) };
-        let since = self.twilio.clock.now().minus(TEXTS_SINCE);
-        let mut path = texts_path(since, &sms.from);
+    /// The text messages to our number since this position, which is the time of the latest one.
+    async fn texts(&self, position: Option<&str>) -> Result<Poll, Outcome> {
+        let Some(sms) = &self.sms else { return Ok(Poll::default()) };
+        let now = self.twilio.clock.now();
+        let since = position.and_then(Timestamp::parse).map_or(now, |at| at.min(now)).minus(OVERLAP);
+        let (mut path, mut texts) = (texts_path(since, &sms.from), Vec::new());
         for _ in 0..PAGES_MAX {
             let page = self.twilio.read(&path).await?;
             let messages = page["messages"].as_array().map(Vec::as_slice).unwrap_or_default();
             let recent = messages.iter().filter_map(|message| Some((sent_at(message)?, message)));
             let recent: Vec<_> = recent.filter(|(at, _)| *at >= since).collect();
             let is_last = recent.len() < messages.len() || messages.is_empty();
-            received.extend(recent.into_iter().filter_map(|(at, message)| self.new_text(at, message)));
+            texts.extend(recent.into_iter().filter_map(|(at, message)| Some((at, inbound(at, message)?))));
             match page["next_page_uri"].as_str() {
                 Some(next) if !is_last => next.clone_into(&mut path),
                 _ => break,
             }
         }
-        let mut seen = self.seen.lock();
-        *seen = seen.split_off(&(since, String::new()));
-        Ok(())
-    }
-
-    /// `None`: it was passed on before, or is not to us.
-    fn new_text(&self, at: Timestamp, message: &Value) -> Option<Received> {
-        let text = |key: &str| message[key].as_str().unwrap_or_default();
-        if text("direction") != "inbound" {
-            return None;
-        }
-        let mut seen = self.seen.lock();
-        let is_new = seen.insert((at, text("sid").to_owned()));
-        if is_new { incoming(text("sid"), text("from"), text("body")) } else { None }
+        let position = texts.iter().map(|(at, _)| *at).max().map(Timestamp::to_iso);
+        Ok(Poll { position, ..Poll::of(texts.into_iter().rev().map(|(_, text)| text).collect()) })
     }
 }
 
 #[async_trait]
 impl Polled for Poller {
-    async fn next(&self) -> Vec<Received> {
-        let clock = &self.twilio.clock;
-        let now = clock.monotonic();
-        let sent_lately = |sent: &mut VecDeque<SentMessage>| {
-            sent.back().is_some_and(|it| now.saturating_sub(it.sent_at) < LATELY)
-        };
-        let pause = if self.twilio.sent.with(now, sent_lately) { PAUSE } else { PAUSE_IDLE };
-        clock.sleep(pause).await;
-        let mut received = Vec::new();
-        let texts = self.texts(&mut received).await;
-        received.reverse();
-        let failure = match texts {
-            Ok(()) => self.reports(&mut received).await.err(),
-            Err(failure) => Some(failure),
+    fn name(&self) -> Option<&'static str> {
+        Some(NAME)
+    }
+
+    async fn next(&self, awaited: &Awaited<'_>) -> Poll {
+        let messages = self.wait(awaited).await;
+        let (poll, failure) = match self.texts(awaited.position).await {
+            Ok(mut poll) => {
+                let failure = self.reports(messages, &mut poll).await.err();
+                (poll, failure)
+            }
+            Err(failure) => (Poll::failed(), Some(failure)),
         };
         match failure {
             None => self.pause.succeeded(),
             // They do not wait for it.
-            Some(_) if !received.is_empty() => {}
+            Some(_) if !poll.received.is_empty() => {}
             Some(Outcome::Retry { reason, todo, .. }) => self.pause.after_failure(&reason, todo).await,
             Some(
                 Outcome::Permanent { reason }
@@ -200,17 +150,32 @@ impl Polled for Poller {
                 self.pause.after_failure(&reason, None).await;
             }
         }
-        received
+        poll
     }
 
     async fn respond(&self, to: &Received, said: &str) {
         let (Received::Text { from, .. }, Some(sms)) = (to, &self.sms) else { return };
-        if self.twilio.sent.takes_reply(from, self.twilio.clock.monotonic()) {
-            let text = fitting(|chars| ellipsis(said, chars).to_string());
-            // Nothing follows from its loss: the answer itself was executed.
-            let _unrepeated = sms.write(from, &text, None).await;
-        }
+        let text = fitting(|chars| ellipsis(said, chars).to_string());
+        // Nothing follows from its loss: the answer itself was executed.
+        let _unrepeated = sms.write(from, &text, None).await;
     }
+}
+
+/// Where Twilio keeps a message; `None`: its receipt is no SID, so a gateway has sent it.
+fn resource(message: &AwaitedMessage) -> Option<&'static str> {
+    let (kind, digits) = message.receipt.split_at_checked(2)?;
+    let is_sid = digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    match (message.channel, kind) {
+        (Channel::Sms, "SM" | "MM") if is_sid => Some("Messages"),
+        (Channel::Phone, "CA") if is_sid => Some("Calls"),
+        _ => None,
+    }
+}
+
+/// `None`: it is not to us.
+fn inbound(at: Timestamp, message: &Value) -> Option<Received> {
+    let text = |key: &str| message[key].as_str().unwrap_or_default();
+    incoming(text("sid"), text("from"), text("body"), Some(at)).filter(|_| text("direction") == "inbound")
 }
 
 /// The list of messages to this sender.

@@ -34,9 +34,7 @@ impl Transport for Sms {
         if let Err(refused) = international(&message.to.address) {
             return refused;
         }
-        let outcome = self.write(&message.to.address, &text(message), self.twilio.report_url(message)).await;
-        self.twilio.await_report(&outcome, message, "Messages");
-        outcome
+        self.write(&message.to.address, &text(message), self.twilio.report_url(message)).await
     }
 
     fn senders(&self) -> Vec<String> {

@@ -46,9 +46,7 @@ impl Transport for Voice {
         if let Some(url) = &report_url {
             form.extend([("StatusCallback", url.as_str()), ("AsyncAmdStatusCallback", url.as_str())]);
         }
-        let outcome = self.twilio.create("Calls.json", &form).await;
-        self.twilio.await_report(&outcome, message, "Calls");
-        outcome
+        self.twilio.create("Calls.json", &form).await
     }
 
     fn senders(&self) -> Vec<String> {

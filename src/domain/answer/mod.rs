@@ -1,18 +1,111 @@
-//! Answers to messages: what users can choose, and how they write it.
+//! Answers to messages: what a channel passes on, and what it means.
+//!
+//! Reading order: [`Answer`] and [`AnswerResult`]; [`conversation`], what was sent and answered; `words` and `quotation`,
+//! how people write; [`plan`], which message is meant; `operations`, what a choice does; [`poll`], who asks providers.
 
+pub mod conversation;
+mod grant;
+mod operations;
+pub mod plan;
+pub mod poll;
+mod quotation;
+mod words;
+
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::id::IncidentNumber;
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+pub use self::grant::{ANSWER_LIFETIME, AnswerGrant, TOKEN_CHARS_MIN};
+pub use self::operations::{may_answer, may_defer, next_level};
+pub use self::quotation::own_words;
+pub use self::words::{Target, Words};
+use crate::channel::Channel;
+use crate::id::{ContactMethodId, IncidentNumber, UserId};
+use crate::incidents::state::State;
+
+/// The first format in which timelines say how a user answered.
+pub const ANSWERS_FORMAT: u16 = 4;
+
+/// For a snooze without a duration.
+pub const SNOOZE_DEFAULT: Duration = Duration::from_secs(3600);
+
+/// A result names so many incidents, and counts the others.
+pub const LISTED_MAX: usize = 5;
+
+/// An answer as a channel passes it on.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Answer {
+    /// A hash of the provider's id of it. `None`: repetitions cannot be recognised.
+    pub id: Option<Arc<str>>,
+    pub from: Writer,
+    /// By the provider's clock; when it came, if the provider does not say.
+    pub written_at: Timestamp,
+    pub said: Said,
+}
+
+impl Answer {
+    pub fn decided(&self, result: AnswerResult, at: Timestamp) -> conversation::DecidedAnswer {
+        let is_text = matches!(self.from, Writer::Address { .. });
+        conversation::DecidedAnswer { id: self.id.clone(), written_at: self.written_at, at, is_text, result }
+    }
+}
+
+/// How an answer shows whose it is.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Writer {
+    /// By the token of a message, whose signature was checked.
+    Token(AnswerGrant),
+    Address {
+        address: Address,
+        /// The receipt of the message that it replies to.
+        reply_to: Option<Arc<str>>,
+    },
+}
+
+/// An address that somebody wrote from, without the address itself: journals hold no contact data in the clear.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Address {
+    pub channel: Channel,
+    /// Of each way in which it may be stored.
+    pub fingerprints: Vec<Arc<str>>,
+    pub country_code: Option<u16>,
+}
+
+impl Address {
+    /// The contact methods that have it. Several users can share a telephone.
+    pub fn contact_methods(&self, state: &State) -> Vec<(UserId, ContactMethodId)> {
+        let all = state.users.values().flat_map(|user| user.contact_methods.iter().map(|it| (user.id, it)));
+        let same = all.filter(|(_, method)| {
+            method.channel == self.channel
+                && self.fingerprints.contains(&method.address.fingerprint)
+                && self.country_code.zip(method.country_code).is_none_or(|(given, stored)| given == stored)
+        });
+        same.map(|(user, method)| (user, method.id)).collect()
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Said {
+    /// By a button or a key.
+    Choice(Choice),
+    /// See [`own_words`].
+    Text(Arc<str>),
+}
 
 /// What somebody who got a message chose to do.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum Choice {
     Acknowledge,
     Resolve,
     /// Page the next level.
     Escalate,
     Snooze(Duration),
-    Note(String),
+    Note(Arc<str>),
     /// Help with the incident, as somebody asked for. From a user who was paged: acknowledge it.
     Join,
     /// Not to help. From a user who was paged: page the next level.
@@ -21,131 +114,98 @@ pub enum Choice {
     Rate(bool),
 }
 
-/// The first format in which timelines say how a user answered.
-pub const ANSWERS_FORMAT: u16 = 4;
+/// What came of an answer.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct AnswerResult {
+    /// `None`: nobody that is known.
+    pub user: Option<UserId>,
+    pub effect: Effect,
+    pub reply: Reply,
+}
 
-/// For a snooze without a duration.
-pub const SNOOZE_DEFAULT: Duration = Duration::from_secs(3600);
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Effect {
+    /// It was understood.
+    Applied {
+        incidents: Listed,
+        /// Empty: there was nothing to change.
+        done: Vec<Done>,
+    },
+    /// It shows that a test has arrived.
+    Tested,
+    /// Nothing was changed.
+    Refused(Refusal),
+}
 
-impl Choice {
-    /// The digits that text messages and calls offer are PagerDuty's.
-    pub fn of_digit(digit: &str) -> Option<Self> {
-        Some(match digit.trim() {
-            "4" => Self::Acknowledge,
-            "6" => Self::Resolve,
-            "8" => Self::Escalate,
-            _ => return None,
-        })
-    }
-
-    /// Reads what somebody wrote, such as `4`, `ack`, `resolve #12`, `snooze 2h` or `note on my way`; with the incidents
-    /// that it names. `None`: it says something else, perhaps besides.
-    pub fn parse(text: &str) -> Option<(Self, Vec<IncidentNumber>)> {
-        let text = text.trim();
-        let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-        if let Some(number) = incident_number(first).filter(|_| first.starts_with('#')) {
-            // `#12 ack`
-            let (choice, mut incidents) = Self::parse(rest)?;
-            incidents.push(number);
-            return Some((choice, incidents));
-        }
-        let word = first.trim_end_matches(['.', ',', '!', ':', ';']).to_lowercase();
-        let mut words: Vec<&str> =
-            rest.split([' ', ',', '\n', '\t']).filter(|word| !word.is_empty()).collect();
-        let choice = match word.as_str() {
-            "ack" | "acknowledge" | "acknowledged" | "ok" | "okay" | "mine" | "👍" => Self::Acknowledge,
-            "resolve" | "resolved" | "done" | "fixed" => Self::Resolve,
-            "escalate" | "next" => Self::Escalate,
-            "yes" | "join" | "coming" => Self::Join,
-            "no" | "decline" => Self::Decline,
-            "snooze" => Self::Snooze(take_duration(&mut words)?),
-            "note" => {
-                let note = rest.trim();
-                return (!note.is_empty()).then(|| (Self::Note(note.to_owned()), Vec::new()));
-            }
-            digit => Self::of_digit(digit)?,
-        };
-        // Other words mean something else: `ok I will look, but resolve #3 first`.
-        let words = words.into_iter().filter(|word| !FILLERS.contains(&word.to_lowercase().as_str()));
-        let incidents = words.map(incident_number).collect::<Option<Vec<_>>>()?;
-        Some((choice, incidents))
+impl Effect {
+    /// Whether it has ended somebody's wait. No program that answers automatically can do that again and again.
+    fn is_progress(&self) -> bool {
+        let counts = |done: &Done| matches!(done, Done::Acknowledged | Done::Resolved | Done::Escalated);
+        matches!(self, Self::Applied { done, .. } if done.iter().any(counts))
     }
 }
 
-/// Words that change nothing: `ack all`, `resolve incidents 3 and 4`.
-const FILLERS: [&str; 7] = ["all", "and", "for", "incident", "incidents", "it", "please"];
-
-fn incident_number(text: &str) -> Option<IncidentNumber> {
-    let digits = text.strip_prefix('#').unwrap_or(text).trim_end_matches(['.', ',', '!', ':']);
-    digits.parse().ok().filter(|number| *number > 0).map(IncidentNumber::new)
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Done {
+    Acknowledged,
+    Resolved,
+    Escalated,
+    Snoozed,
+    Joined,
+    Declined,
+    Rated,
+    Noted,
 }
 
-/// Takes the duration out of the words of a snooze: `30m`, `2 hours`, or minutes without a unit. `None`: it is invalid.
-fn take_duration(words: &mut Vec<&str>) -> Option<Duration> {
-    let is_number = |word: &&str| word.starts_with(|c: char| c.is_ascii_digit());
-    let Some(at) = words.iter().position(is_number) else { return Some(SNOOZE_DEFAULT) };
-    let word = words.remove(at);
-    let (count, unit) = word.split_at(word.find(|c: char| !c.is_ascii_digit()).unwrap_or(word.len()));
-    let seconds = match (unit, words.get(at).and_then(|next| seconds_of(next))) {
-        ("", Some(seconds)) => {
-            words.remove(at);
-            seconds
-        }
-        ("", None) => 60,
-        (unit, _) => seconds_of(unit)?,
-    };
-    count.parse::<u64>().ok()?.checked_mul(seconds).map(Duration::from_secs)
+/// The first [`LISTED_MAX`] of some incidents.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Listed {
+    pub first: Vec<IncidentNumber>,
+    pub more: usize,
 }
 
-fn seconds_of(unit: &str) -> Option<u64> {
-    Some(match unit.to_lowercase().trim_end_matches(['.', ',', '!']) {
-        "m" | "min" | "mins" | "minute" | "minutes" => 60,
-        "h" | "hour" | "hours" => 3600,
-        "d" | "day" | "days" => 86_400,
-        _ => return None,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn people_answer_in_many_ways() {
-        let minutes = |minutes: u64| Choice::Snooze(Duration::from_secs(60 * minutes));
-        for (text, expected) in [
-            ("4", Some((Choice::Acknowledge, vec![]))),
-            (" Ack ", Some((Choice::Acknowledge, vec![]))),
-            ("OK!", Some((Choice::Acknowledge, vec![]))),
-            ("ack 7, 8", Some((Choice::Acknowledge, vec![7, 8]))),
-            ("4 #12", Some((Choice::Acknowledge, vec![12]))),
-            ("#12 resolve", Some((Choice::Resolve, vec![12]))),
-            ("6", Some((Choice::Resolve, vec![]))),
-            ("ack all", Some((Choice::Acknowledge, vec![]))),
-            ("Resolve incidents 3 and 4.", Some((Choice::Resolve, vec![3, 4]))),
-            ("yes", Some((Choice::Join, vec![]))),
-            ("No", Some((Choice::Decline, vec![]))),
-            ("snooze", Some((minutes(60), vec![]))),
-            ("Snooze 30m #7", Some((minutes(30), vec![7]))),
-            ("snooze 2 hours", Some((minutes(120), vec![]))),
-            ("snooze for 90 minutes, please", Some((minutes(90), vec![]))),
-            ("snooze 45", Some((minutes(45), vec![]))),
-            ("snooze 5 times", None),
-            ("snooze 5x", None),
-            ("snooze 99999999999999999999d", None),
-            ("note on my way", Some((Choice::Note("on my way".to_owned()), vec![]))),
-            ("note", None),
-            ("5", None),
-            ("ack it please", Some((Choice::Acknowledge, vec![]))),
-            ("ok I will look, but resolve #3 first", None),
-            ("help", None),
-            ("I am out of office", None),
-            ("", None),
-        ] {
-            let expected = expected.map(|(choice, incidents): (_, Vec<u64>)| {
-                (choice, incidents.into_iter().map(IncidentNumber::new).collect())
-            });
-            assert_eq!(Choice::parse(text), expected, "{text}");
-        }
+impl FromIterator<IncidentNumber> for Listed {
+    fn from_iter<I: IntoIterator<Item = IncidentNumber>>(numbers: I) -> Self {
+        let mut numbers = numbers.into_iter().fuse();
+        Self { first: numbers.by_ref().take(LISTED_MAX).collect(), more: numbers.count() }
     }
+}
+
+/// Why an answer does nothing.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Refusal {
+    /// Its token is too old, or all links were revoked.
+    Expired,
+    /// Its token is from before a restore: the numbers in it may be those of other incidents now.
+    OtherEpoch,
+    /// The contact method of its token was removed, or the user.
+    Removed,
+    /// No user has its address.
+    Stranger,
+    NotUnderstood,
+    /// Nothing that can be answered was sent before it was written.
+    NothingSent,
+    /// It names an incident that its message was not about.
+    NotAbout(IncidentNumber),
+    /// It replies to a message that only informs.
+    OnlyInforms,
+    /// It could mean several things. With the open incidents that its writer can name.
+    Ambiguous(Listed),
+    NoRight(IncidentNumber),
+    /// The rules of incidents do not allow it, for this reason.
+    Rejected(Arc<str>),
+}
+
+/// Whether the writer is told the result.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Reply {
+    Due,
+    /// It was decided before. Only whoever asks again has not got the reply.
+    Repeated,
+    /// Some telephones answer each text, and replies cost money.
+    Withheld,
 }

@@ -1,5 +1,6 @@
 //! Forwards: a service passes its alerts on to another system, so that both can run side by side.
 
+pub(crate) mod events;
 pub mod queue;
 
 use std::sync::Arc;

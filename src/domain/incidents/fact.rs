@@ -10,12 +10,14 @@ use uuid::Uuid;
 
 use super::state::StoredObject;
 use crate::action::{ActionKind, OverrideChange};
+use crate::answer::conversation::{DecidedAnswer, MessageNote};
+use crate::answer::poll::Poll;
 use crate::audit::Change;
 use crate::change_event::ChangeEvent;
 use crate::command::CommandResult;
 use crate::directions::RequestResult;
 use crate::event::{DedupKey, EventAddress, EventExcerpt};
-use crate::forward::queue::Progress;
+use crate::forward::queue::{Progress, QueuedEvent};
 use crate::heartbeat::{Heartbeat, LastPing};
 use crate::id::{
     CalendarId, ContactMethodId, EscalationRuleId, FeedId, HeartbeatId, IdKey, IncidentNumber, IntegrationId,
@@ -683,6 +685,26 @@ pub enum Fact {
     ForwardAdvanced {
         progress: Box<Progress>,
         at: Timestamp,
+    },
+    /// An event waits for these forwards. From format 6 on.
+    ForwardQueued {
+        forwards: Vec<ObjectId>,
+        event: Arc<QueuedEvent>,
+    },
+    /// From format 6 on.
+    MessageNoted(Box<MessageNote>),
+    /// A provider reported that a message did not arrive. From format 6 on.
+    MessageUndelivered {
+        user: UserId,
+        contact_method: ContactMethodId,
+        receipt: Arc<str>,
+    },
+    /// The facts before it say what the answer changed, if anything. From format 6 on.
+    AnswerDecided(Arc<DecidedAnswer>),
+    /// From format 6 on.
+    PollChanged {
+        provider: Arc<str>,
+        poll: Poll,
     },
 }
 

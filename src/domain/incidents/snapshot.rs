@@ -14,13 +14,15 @@ use super::evolve;
 use super::fact::RememberedClose;
 use super::state::{Account, CommandRecord, Door, Quarantined, State, StoredObject};
 use crate::action::LastAction;
+use crate::answer::conversation::{DecidedAnswer, SentMessage};
+use crate::answer::poll::Poll;
 use crate::audit::Change;
 use crate::change_event::ChangeEvent;
 use crate::command::CommandResult;
 use crate::directions::RequestResult;
 use crate::forward::queue::{QueueStatus, QueuedEvent};
 use crate::heartbeat::Heartbeat;
-use crate::id::{EscalationRuleId, ObjectId, ScheduleId};
+use crate::id::{EscalationRuleId, ObjectId, ScheduleId, UserId};
 use crate::incident::Incident;
 use crate::maintenance::MaintenanceWindow;
 use crate::policy::EscalationPolicy;
@@ -107,6 +109,14 @@ pub enum Record {
     ForwardQueue(ObjectId, QueueStatus),
     /// With its number. From format 5 on.
     ForwardEvent(ObjectId, u64, Arc<QueuedEvent>),
+    /// Oldest first. From format 6 on.
+    Message(UserId, Arc<SentMessage>),
+    /// Oldest first. From format 6 on.
+    Answer(Arc<DecidedAnswer>),
+    /// The number of the latest note about a message. From format 6 on.
+    MessageNotes(u64),
+    /// With its provider. From format 6 on.
+    Poll(Arc<str>, Poll),
 }
 
 /// Totals since the installation was set up.
@@ -171,6 +181,19 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(state.command_records.iter().filter_map(judged))
         .chain(state.quarantine.iter().cloned().map(Record::Quarantined))
         .chain(remaining_records(state))
+        .chain(conversation_records(state))
+}
+
+fn conversation_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
+    let all = &state.conversations;
+    let messages = all
+        .messages
+        .iter()
+        .flat_map(|(user, sent)| sent.iter().map(|it| Record::Message(*user, Arc::clone(it))));
+    messages
+        .chain(all.answers.values().flatten().cloned().map(Record::Answer))
+        .chain(Some(all.notes).filter(|notes| *notes > 0).map(Record::MessageNotes))
+        .chain(state.polls.iter().map(|(provider, poll)| Record::Poll(Arc::clone(provider), poll.clone())))
 }
 
 fn remaining_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
@@ -298,6 +321,14 @@ fn insert_record(state: &mut State, record: Record) {
         Record::ForwardEvent(id, number, event) => {
             state.forward_queues.entry(id).or_default().events.insert(number, event);
         }
+        Record::Message(user, message) => {
+            state.conversations.messages.entry(user).or_default().push_back(message)
+        }
+        Record::Answer(answer) => {
+            state.conversations.answers.entry(answer.result.user).or_default().push_back(answer)
+        }
+        Record::MessageNotes(notes) => state.conversations.notes = notes,
+        Record::Poll(provider, poll) => _ = state.polls.insert(provider, poll),
         Record::Audited(change) => {
             state.audit_total = change.number;
             state.audit.push_back(change);

@@ -11,6 +11,8 @@ use uuid::Uuid;
 use super::fact::RememberedClose;
 use super::table::{AnyObject, AnyTable, ObjectRules, Table};
 use crate::action::LastAction;
+use crate::answer::conversation::Conversations;
+use crate::answer::poll::Poll;
 use crate::audit::Change;
 use crate::change_event::ChangeEvent;
 use crate::command::CommandResult;
@@ -83,6 +85,11 @@ pub struct State {
     pub timers: OrdSet<(Timestamp, IncidentNumber, Timer)>,
     /// Resolved incidents to archive, oldest first.
     pub to_archive: OrdSet<(Timestamp, IncidentNumber)>,
+    /// Triggered incidents that are not held, by assignee.
+    pub waiting: OrdSet<(UserId, IncidentNumber)>,
+    pub conversations: Conversations,
+    /// By provider.
+    pub polls: OrdMap<Arc<str>, Poll>,
     pub open_counts: OrdMap<ServiceId, OpenCount>,
     /// Recent acknowledges and resolves, by key. They also apply to triggers that were accepted before them but are
     /// read later.
@@ -230,6 +237,17 @@ pub struct Quarantined {
 }
 
 impl State {
+    /// How often the installation was restored from a backup.
+    pub fn epoch(&self) -> u32 {
+        self.account.as_ref().map_or(0, |account| account.epoch)
+    }
+
+    /// The incidents that are assigned to a user and that nobody has acknowledged, in order.
+    pub fn waiting_for(&self, user: UserId) -> impl Iterator<Item = IncidentNumber> {
+        let all = self.waiting.range((user, IncidentNumber::new(1))..);
+        all.take_while(move |(of, _)| *of == user).map(|(_, number)| *number)
+    }
+
     /// The objects of a kind; `None`: they are not in a table of their own.
     pub fn table(&self, kind: Kind) -> Option<&dyn AnyTable> {
         Some(match kind {

@@ -74,7 +74,8 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             state.counts.unreached += u64::from(!reached);
             forget_page(state, *id);
         }
-        Fact::EpochStarted { epoch, .. } => state.epoch = *epoch,
+        Fact::MessageNoted(note) => state.message_notes = note.n,
+        Fact::EpochStarted { epoch, .. } => (state.epoch, state.message_notes) = (*epoch, 0),
         Fact::FormatEnabled { format, .. } => {
             if state.format < RANKS_FORMAT && *format >= RANKS_FORMAT {
                 mark_delivered(state);

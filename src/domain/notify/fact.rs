@@ -8,6 +8,7 @@ use strum::{EnumDiscriminants, EnumString, VariantNames};
 use uuid::Uuid;
 
 use super::NotificationId;
+use crate::answer::conversation::MessageNote;
 use crate::id::{ContactMethodId, IncidentNumber, RecipientId, zero_if_none};
 use crate::incident::{CancelReason, NotifyOutcome, PageId};
 use crate::incidents::fact::{PageContact, UserPaged};
@@ -105,6 +106,8 @@ pub enum Fact {
         /// `None`: no other contact method is left.
         due: Option<Timestamp>,
     },
+    /// For the incidents stage, which decides answers. From format 6 on.
+    MessageNoted(Box<MessageNote>),
     /// From now on, entries and snapshots may use this format, which older releases cannot read.
     FormatEnabled {
         /// See [`crate::format`].

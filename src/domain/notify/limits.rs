@@ -66,7 +66,7 @@ pub(crate) const BLOCKING_DELAY_MAX: Duration = Duration::from_secs(5);
 pub const PROVIDER_PATIENCE: Duration = Duration::from_secs(10);
 
 /// How long a provider may take to report that a message did not arrive.
-pub(crate) const REPORT_TIMEOUT: Duration = Duration::from_secs(3600);
+pub const REPORT_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Maximum number of messages that wait for an object that subscribes to events. Further ones are given up at once.
 pub(crate) const EVENTS_WAITING_MAX: usize = 4_000;

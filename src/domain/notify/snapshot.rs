@@ -33,6 +33,8 @@ pub enum Record {
     Hour(ContactQueueId, Hour),
     /// When a recipient was last paged for a source.
     Paged(PageSourceId, RecipientId, Timestamp),
+    /// The number of the latest note about a message. From format 6 on.
+    MessageNotes(u64),
 }
 
 /// The state as records, in the order that [`restore`] needs.
@@ -53,7 +55,8 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> {
     let paged = state.last_paged.iter().map(|((source, to), at)| Record::Paged(*source, *to, *at));
     let format = Some(state.format).filter(|format| *format > 0).map(Record::Format);
     let waiting = format.into_iter().chain(std::iter::once(totals)).chain(pages).chain(messages);
-    waiting.chain(windows).chain(hours).chain(paged)
+    let notes = Some(state.message_notes).filter(|notes| *notes > 0).map(Record::MessageNotes);
+    waiting.chain(windows).chain(hours).chain(paged).chain(notes)
 }
 
 /// What earlier messages mean for the next ones: the state without pages and notifications.
@@ -80,6 +83,7 @@ pub fn restore(records: impl IntoIterator<Item = Record>) -> State {
                 start_window(&mut state, queue, Rank::Ordinary, end);
             }
             Record::RankWindow(queue, rank, end) => start_window(&mut state, queue, rank, end),
+            Record::MessageNotes(notes) => state.message_notes = notes,
             Record::Hour(queue, hour) => set_hour(&mut state, queue, hour),
             Record::Paged(source, to, at) => {
                 state.last_paged.insert((source, to), at);

@@ -49,6 +49,8 @@ pub struct State {
     pub awaited_reports: OrdSet<(Timestamp, PageId)>,
     /// Pages by [`Page::check_at`].
     pub page_checks: OrdSet<(Timestamp, PageId)>,
+    /// The number of the latest note about a message.
+    pub message_notes: u64,
     /// Totals since the installation was created.
     pub counts: Counts,
 }

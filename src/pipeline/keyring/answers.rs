@@ -1,5 +1,4 @@
-//! Tokens for answers to messages. Each names the contact method that got the message, and its incidents, so that nothing
-//! needs to be stored when a message is sent.
+//! Tokens for answers to messages. Each names the contact method that got the message, its incidents and its epoch.
 //!
 //! A token has only small letters and digits: programs on its way may change the case, or add punctuation.
 
@@ -7,81 +6,62 @@ use std::time::Duration;
 
 use data_encoding::BASE32_NOPAD;
 use pd_base::time::Timestamp;
-use pd_domain::id::{ContactMethodId, IncidentNumber};
+use pd_domain::answer::AnswerGrant;
+use pd_domain::id::IncidentNumber;
 use subtle::ConstantTimeEq as _;
 
 use super::{Keyring, Keys, mac};
 
-/// How long after its message a token acts.
-pub const ANSWER_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
-
 const SECOND: Duration = Duration::from_secs(1);
 const MAC_BYTES: usize = 16;
 /// Maximum number of incidents; a bundle has no more.
-const INCIDENTS_MAX: usize = 200;
+pub const INCIDENTS_MAX: usize = 200;
 
-/// What a token permits: to act on these incidents as the owner of the contact method.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct AnswerGrant {
-    pub contact_method: ContactMethodId,
-    /// In order.
-    pub incidents: Vec<IncidentNumber>,
-    /// To the second, and later than the revocation of all links before it.
-    pub sent_at: Timestamp,
+/// The contact method's id and the time, 4 bytes each; a zero, which no incident has as its number, and the epoch, if there
+/// is one; then the first incident's number and the distance of each other one.
+fn encode(grant: &AnswerGrant) -> Vec<u8> {
+    let id = u32::from_str_radix(&grant.contact_method.to_string()[1..], 36).unwrap_or_default();
+    let at = u32::try_from(grant.sent_at.as_millis() / 1000).unwrap_or_default();
+    let mut bytes = [id.to_be_bytes(), at.to_be_bytes()].concat();
+    if let Some(epoch) = grant.epoch {
+        bytes.push(0);
+        varint(epoch.into(), &mut bytes);
+    }
+    let mut last = 0;
+    for number in grant.incidents.iter().take(INCIDENTS_MAX).map(|number| number.get()) {
+        varint(number.saturating_sub(last), &mut bytes);
+        last = number;
+    }
+    bytes
 }
 
-impl AnswerGrant {
-    /// `revoked_at` is the latest revocation of all links.
-    pub fn new(
-        contact_method: ContactMethodId,
-        incidents: Vec<IncidentNumber>,
-        now: Timestamp,
-        revoked_at: Timestamp,
-    ) -> Self {
-        let sent_at = now.max(revoked_at.plus(SECOND)).whole_second();
-        Self { contact_method, incidents, sent_at }
-    }
-
-    /// Whether it acts no more, because of its age or because all links were revoked since.
-    pub fn is_over(&self, now: Timestamp, revoked_at: Timestamp) -> bool {
-        now.since(self.sent_at) >= ANSWER_LIFETIME || revoked_at.whole_second() >= self.sent_at
-    }
-
-    /// The contact method's id and the time, 4 bytes each, then the first incident's number and the distance of each
-    /// other one.
-    fn encode(&self) -> Vec<u8> {
-        let id = u32::from_str_radix(&self.contact_method.to_string()[1..], 36).unwrap_or_default();
-        let at = u32::try_from(self.sent_at.as_millis() / 1000).unwrap_or_default();
-        let mut bytes = [id.to_be_bytes(), at.to_be_bytes()].concat();
-        let mut last = 0;
-        for number in self.incidents.iter().take(INCIDENTS_MAX).map(|number| number.get()) {
-            varint(number.saturating_sub(last), &mut bytes);
-            last = number;
+fn decode(bytes: &[u8]) -> Option<AnswerGrant> {
+    let (id, rest) = bytes.split_first_chunk::<4>()?;
+    let (at, rest) = rest.split_first_chunk::<4>()?;
+    let (epoch, mut rest) = match rest.strip_prefix(&[0]) {
+        Some(rest) => {
+            read_varint(rest).and_then(|(epoch, rest)| Some((Some(u32::try_from(epoch).ok()?), rest)))?
         }
-        bytes
+        None => (None, rest),
+    };
+    let (mut incidents, mut last) = (Vec::new(), 0u64);
+    while !rest.is_empty() {
+        let (distance, left) = read_varint(rest)?;
+        last = last.checked_add(distance)?;
+        incidents.push(IncidentNumber::new(last));
+        rest = left;
     }
-
-    fn decode(bytes: &[u8]) -> Option<Self> {
-        let (id, rest) = bytes.split_first_chunk::<4>()?;
-        let (at, mut rest) = rest.split_first_chunk::<4>()?;
-        let (mut incidents, mut last) = (Vec::new(), 0u64);
-        while !rest.is_empty() {
-            let (distance, left) = read_varint(rest)?;
-            last = last.checked_add(distance)?;
-            incidents.push(IncidentNumber::new(last));
-            rest = left;
-        }
-        Some(Self {
-            contact_method: format!("P{}", base36(u32::from_be_bytes(*id))).parse().ok()?,
-            incidents,
-            sent_at: Timestamp::from_millis(i64::from(u32::from_be_bytes(*at)) * 1000),
-        })
-    }
+    Some(AnswerGrant {
+        contact_method: format!("P{}", base36(u32::from_be_bytes(*id))).parse().ok()?,
+        incidents,
+        sent_at: Timestamp::from_millis(i64::from(u32::from_be_bytes(*at)) * 1000),
+        epoch,
+    })
 }
 
 impl Keyring {
     pub fn sign_answer(&self, grant: &AnswerGrant) -> String {
-        let mut bytes = grant.encode();
+        let mut bytes = encode(grant);
         let signature = signature(&self.current, &bytes);
         bytes.extend(signature);
         BASE32_NOPAD.encode(&bytes).to_ascii_lowercase()
@@ -97,7 +77,7 @@ impl Keyring {
             let fits: bool = signature(keys, grant).ct_eq(signed).into();
             if fits { Some(keys) } else { found }
         })?;
-        let grant = AnswerGrant::decode(grant)?;
+        let grant = decode(grant)?;
         // Whoever has a replaced key could write any time into a token, but it has signed none since.
         let is_real = keys.retired_at.is_none_or(|retired_at| grant.sent_at <= retired_at.plus(SECOND));
         is_real.then_some(grant)
@@ -145,7 +125,7 @@ mod tests {
 
     fn grant(contact: &str, incidents: &[u64]) -> AnswerGrant {
         let incidents = incidents.iter().copied().map(IncidentNumber::new).collect();
-        AnswerGrant { contact_method: contact.parse().unwrap(), incidents, sent_at: NOW }
+        AnswerGrant { contact_method: contact.parse().unwrap(), incidents, sent_at: NOW, epoch: Some(3) }
     }
 
     #[test]
@@ -168,22 +148,11 @@ mod tests {
         assert_eq!(ring.read_answer(""), None);
     }
 
-    #[test]
-    fn a_token_ends_with_time_and_with_a_revocation() {
-        let grant = |revoked_at| AnswerGrant::new("P000001".parse().unwrap(), Vec::new(), NOW, revoked_at);
-        let first = grant(Timestamp::EPOCH);
-        assert!(!first.is_over(NOW, Timestamp::EPOCH));
-        assert!(first.is_over(NOW.plus(ANSWER_LIFETIME), Timestamp::EPOCH));
-        // A revocation ends what was sent in the same second before it, and nothing that is sent after it.
-        assert!(first.is_over(NOW, NOW));
-        assert!(!grant(NOW).is_over(NOW, NOW));
-    }
-
     proptest! {
         #[test]
-        fn what_is_signed_is_read(mut incidents in proptest::collection::btree_set(1u64..1 << 38, 0..200)) {
+        fn what_is_signed_is_read(epoch: Option<u32>, mut incidents in proptest::collection::btree_set(1u64..1 << 38, 0..200)) {
             let numbers: Vec<_> = std::mem::take(&mut incidents).into_iter().collect();
-            let (ring, grant) = (Keyring::new([7; 32]), grant("P1A2B3C", &numbers));
+            let (ring, grant) = (Keyring::new([7; 32]), AnswerGrant { epoch, ..grant("P1A2B3C", &numbers) });
             prop_assert_eq!(ring.read_answer(&ring.sign_answer(&grant)), Some(grant));
         }
     }

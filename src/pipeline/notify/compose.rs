@@ -22,8 +22,8 @@ use super::sender::{Claim, Item};
 use super::transport::{AboutEntry, AboutIncident, AboutShift, Addressee, Message, MessageKind};
 use super::why::why;
 use crate::keyring::Keyring;
-use crate::keyring::answers::AnswerGrant;
 use crate::keyring::links::LinkGrant;
+use pd_domain::answer::AnswerGrant;
 
 /// Creates the URLs of this installation.
 #[derive(Clone, Debug)]
@@ -54,8 +54,7 @@ impl Links {
 
 /// Whether the state includes the claim's pages; otherwise it cannot say that they are not needed.
 pub(super) fn includes_pages(state: &State, claim: &Claim) -> bool {
-    let epoch = state.account.as_ref().map_or(0, |account| account.epoch);
-    claim.ids().all(|id| (epoch, state.pages_total) >= (id.page().epoch(), id.page().n()))
+    claim.ids().all(|id| (state.epoch(), state.pages_total) >= (id.page().epoch(), id.page().n()))
 }
 
 /// A notification that is still needed.
@@ -165,7 +164,7 @@ pub(super) fn message(
     // The notification that was claimed first names the message, whatever comes first in its text.
     let id = claim.ids().find(|id| needed.iter().any(|needed| needed.id == *id))?;
     let token = |incidents| {
-        let grant = AnswerGrant::new(claim.contact.id, incidents, at, state.links_revoked_at);
+        let grant = AnswerGrant::new(state, claim.contact.id, incidents, at);
         claim.user(state).map(|_| context.keyring.sign_answer(&grant))
     };
     // Each part shows how its incident stands now, so one is enough.

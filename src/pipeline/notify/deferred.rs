@@ -49,6 +49,7 @@ impl Deferred {
                 | Fact::NotificationAdvanced { .. }
                 | Fact::PageSettled { .. }
                 | Fact::DeliveryFailed { .. }
+                | Fact::MessageNoted(_)
                 | Fact::FormatEnabled { .. }
                 | Fact::EpochStarted { .. } => {}
             }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pd_base::clock::SharedClock;
 use pd_domain::channel::Channel;
-use pd_domain::id::{ContactMethodId, UserId};
+use pd_domain::id::UserId;
 use pd_domain::incident::{Incident, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::purpose::Purpose;
@@ -14,7 +14,7 @@ use super::compose::{self, Links, MessageContext};
 use super::events::EventLoader;
 use super::transport::{Addressee, Message, MessageKind};
 use crate::keyring::Keyring;
-use crate::keyring::answers::AnswerGrant;
+use pd_domain::answer::AnswerGrant;
 
 pub struct Previewer {
     pub keyring: Arc<Keyring>,
@@ -24,7 +24,7 @@ pub struct Previewer {
 }
 
 impl Previewer {
-    /// The message that a user would get about an incident. It has no address, and links that work if the user has a contact
+    /// The message that a user would get about an incident. It has no address, and links to answer by if the user has a contact
     /// method. `None`: the user does not exist.
     pub async fn message(
         &self,
@@ -43,22 +43,17 @@ impl Previewer {
         };
         let methods = &user.contact_methods;
         let method = methods.iter().find(|method| method.channel == channel).or(methods.first());
-        let grant = AnswerGrant::new(
-            method.map_or(ContactMethodId::from(user.id.object_id()), |method| method.id),
-            vec![incident.number],
-            now,
-            state.links_revoked_at,
-        );
-        let token = self.keyring.sign_answer(&grant);
+        let grant = method.map(|method| AnswerGrant::new(state, method.id, vec![incident.number], now));
+        let token = grant.map(|grant| self.keyring.sign_answer(&grant));
         let context = MessageContext { keyring: &self.keyring, links: &self.links };
         let mut about =
             vec![compose::about(state, incident, purpose, Recipient::User(user.id), &context, now)?];
-        about[0].answer_url = Some(self.links.answer(&token));
+        about[0].answer_url = token.as_ref().map(|token| self.links.answer(token));
         if channel.spec().has_details {
             self.events.add_to(&mut about, &*self.clock).await;
         }
         let wants_short = method.is_some_and(|method| method.send_short_email);
         let to = Addressee { wants_short, ..Addressee::of_user(user, String::new()) };
-        Some(Message { token: Some(token), ..context.message(to, MessageKind::Incidents(about), now) })
+        Some(Message { token, ..context.message(to, MessageKind::Incidents(about), now) })
     }
 }

@@ -25,7 +25,7 @@ use super::events::EventLoader;
 use super::transport::{AboutIncident, Addressee, Message, MessageKind, Transport, Updated};
 use super::why;
 use crate::keyring::Keyring;
-use crate::keyring::answers::AnswerGrant;
+use pd_domain::answer::AnswerGrant;
 
 /// Changes within this time are shown together: an answer changes an incident several times.
 const ROUND_MIN: Duration = Duration::from_millis(200);
@@ -214,7 +214,7 @@ fn message(deps: &Deps, state: &State, sent: &SentMessage) -> Option<Message> {
         None => Addressee::of_object(state, sent.recipient, &deps.keyring).ok()??,
     };
     let token = |incidents| {
-        let grant = AnswerGrant { contact_method: sent.contact_method?, incidents, sent_at: sent.sent_at };
+        let grant = AnswerGrant::again(state, sent.contact_method?, incidents, sent.sent_at);
         Some(deps.keyring.sign_answer(&grant))
     };
     let about = |number: &IncidentNumber| {

@@ -7,10 +7,9 @@ use async_trait::async_trait;
 use http::StatusCode;
 use pd_base::clock::within;
 use pd_base::mutex::Mutex;
-use pd_domain::answer::Choice;
 use pd_domain::desired::fold_name;
 use pd_domain::directions::Directions;
-use pd_domain::id::{IncidentNumber, IntegrationId};
+use pd_domain::id::IntegrationId;
 use pd_domain::incidents::state::State;
 use pd_domain::service::Integration;
 use pd_pipeline::ingest::{Origin, RejectReason};
@@ -18,7 +17,7 @@ use tokio::sync::Semaphore;
 
 use super::{Inbound, bad_request, event};
 use crate::encode_all;
-use crate::mail::{Author, Collector, Mail, reply};
+use crate::mail::{Author, Collector, Mail};
 
 pub(super) const ORIGIN: Origin = Origin { via: "email", key: None };
 /// Of one mail. A mail server sends it again for the others.
@@ -30,14 +29,8 @@ const PARSING_TIMEOUT: Duration = Duration::from_secs(30);
 /// Executes replies to pages.
 #[async_trait]
 pub trait Replies: Send + Sync {
-    /// `named` limits it to these of the token's incidents. A repetition with the same `id` does nothing.
-    async fn answer(
-        &self,
-        token: &str,
-        choice: &Choice,
-        named: &[IncidentNumber],
-        id: Option<&str>,
-    ) -> Result<(), RejectReason>;
+    /// A repetition with the same `id` does nothing.
+    async fn answer(&self, token: &str, text: &str, id: Option<&str>) -> Result<(), RejectReason>;
 }
 
 pub(super) struct Limits {
@@ -206,14 +199,8 @@ impl Inbound {
             self.intake().ignored(ORIGIN, &mail.subject, "a program replied to a page");
             return Ok(());
         }
-        let (choices, named) = reply::choices(&mail.text);
-        if choices.is_empty() {
-            return Err(bad_request("nothing was done: write ack, resolve or a note above the quoted page"));
-        }
-        for (n, choice) in choices.iter().enumerate() {
-            let id = mail.identity().map(|id| format!("{n}:{token}:{id}"));
-            replies.answer(token, choice, &named, id.as_deref()).await?;
-        }
+        let id = mail.identity().map(|id| format!("0:{token}:{id}"));
+        replies.answer(token, &mail.text, id.as_deref()).await?;
         self.intake().handled(ORIGIN, &mail.subject, "answered a page");
         Ok(())
     }

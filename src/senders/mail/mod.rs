@@ -1,10 +1,8 @@
-//! Mail: `collector` keeps what matters of its bytes, `parse` reads them, `rules` create an event, and `reply` reads an
-//! answer to a page.
+//! Mail: `collector` keeps what matters of its bytes, `parse` reads them, and `rules` create an event.
 
 mod collector;
 mod html;
 mod parse;
-pub(crate) mod reply;
 mod rules;
 #[cfg(test)]
 mod tests;

@@ -90,18 +90,9 @@ fn programs_may_alarm_but_replies_and_loops_may_not() {
 }
 
 #[test]
-fn only_what_is_above_the_quotation_counts() {
-    for (text, expected) in [
-        ("Ack\n\nOn Mon, 5 Jan 2026 at 03:00, pd <\npd@example.com> wrote:\n\n> resolve", "[Acknowledge]"),
-        ("resolve\nit was DNS\n-- \nOperations", "[Resolve, Note(\"it was DNS\")]"),
-        ("ok\n\nSent from my phone\n\nAm 05.01.26 um 03:00 schrieb pd:\n> x", "[Acknowledge]"),
-        ("do not resolve\n________\nFrom: pd\nresolve", "[Note(\"do not resolve\")]"),
-        ("note log of 03:00:\nfull", "[Note(\"log of 03:00:\\nfull\")]"),
-        ("> ack\nresolve", "[]"),
-        (&html::to_text("<div>snooze 2h</div><blockquote type=cite><p>resolve</p>"), "[Snooze(7200s)]"),
-    ] {
-        assert_eq!(format!("{:?}", reply::choices(text).0), expected, "{text}");
-    }
+fn a_quotation_in_html_is_no_part_of_a_reply() {
+    let text = html::to_text("<div>snooze 2h</div><blockquote type=cite><p>resolve</p>");
+    assert_eq!(pd_domain::answer::own_words(&text), "snooze 2h");
 }
 
 #[test]
@@ -181,6 +172,6 @@ proptest! {
         let raw = pieces.concat();
         prop_assert_eq!(&collect(&raw, piece), &raw);
         let mail = read(&raw);
-        prop_assert!(!mail.subject.contains(['\r', '\n']) && reply::choices(&mail.text).0.len() <= 2);
+        prop_assert!(!mail.subject.contains(['\r', '\n']) && pd_domain::answer::own_words(&mail.text).len() <= mail.text.len() + 3);
     }
 }

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use axum::Router;
+use pd_api::answers::Intake;
+use pd_api::deps::Commands;
 use pd_channels::twilio::incoming::Calls;
 use pd_pipeline::door::RawEvents;
 use pd_pipeline::ingest;
@@ -32,6 +34,7 @@ impl Server {
         let (streams, joins) = pd_api::stream::subscribe_queue();
         let inbound = self.inbound(config, whole.clone())?;
         let doors_for_events = ingest::router(self.events.clone()).merge(inbound.router());
+        let commands: Arc<dyn Commands> = Arc::new(adapters::CommandSubmitter(self.commands.clone()));
         let deps = pd_api::deps::Deps {
             incidents: self.incidents.state.clone(),
             notify: self.sources.notify.state.clone(),
@@ -39,7 +42,14 @@ impl Server {
             subscriptions: streams,
             archive: Arc::clone(&self.stores.archive),
             events: Arc::new(adapters::RawEventSource(whole)),
-            commands: Arc::new(adapters::CommandSubmitter(self.commands.clone())),
+            answers: Intake::new(
+                self.incidents.state.clone(),
+                self.sources.notify.state.clone(),
+                Arc::clone(&commands),
+                Arc::clone(&self.data_dir.keyring),
+                Arc::clone(&self.world.clock),
+            ),
+            commands,
             senders: inbound.clone(),
             event_routes: doors_for_events.clone(),
             keyring: Arc::clone(&self.data_dir.keyring),
@@ -81,8 +91,7 @@ impl Server {
             mail.start(config, inbound, Arc::new(deps.clone()), self.serving.clone());
         }
         tokio::spawn(pd_api::stream::Hub::new(deps.clone(), joins).run(self.serving.clone()));
-        let polling = pd_api::answers::poll(deps.clone(), self.sources.transports.polled.clone());
-        tokio::spawn(self.serving.clone().run_until_cancelled_owned(polling));
+        self.start_polling(&deps);
         let rest = loading_gate::once_loaded(pd_api::router(deps), self.incidents.status.clone());
         let ids = Arc::clone(&self.world.ids);
         let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::clock::SharedClock;
+use pd_base::time::Timestamp;
 use pd_domain::notify::limits::CLOCK_SKEW_MAX;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::PeerSettings;
@@ -11,6 +12,7 @@ use pd_store::cassandra::{Presence, Store};
 use pd_wire::status::{Process, ProcessReport};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
 
 use crate::stores::clusters::Cluster;
 use crate::stores::lazy_store::OpenState;
@@ -81,8 +83,16 @@ fn open_store(cluster: &Cluster) -> Option<Arc<Store>> {
     cluster.store.borrow().store().ok()
 }
 
-/// Publishes this process's status for the others, and reads theirs, until the shutdown. Nothing depends on it: it is
-/// only displayed. `doors` is where the rows are.
+/// Whether a process has reported lately, or nothing is known yet.
+pub(crate) fn may_run(reports: &[ProcessReport], process: Uuid, now: Timestamp) -> bool {
+    let is_recent = |at: Timestamp| now.since(at) < PUBLISH_INTERVAL + 2 * READ_EVERY + CLOCK_SKEW_MAX;
+    let is_its = |it: &&ProcessReport| it.process.process.parse() == Ok(process);
+    reports.is_empty()
+        || reports.iter().filter(is_its).any(|it| Timestamp::parse(&it.told_at).is_some_and(is_recent))
+}
+
+/// Publishes this process's status for the others, and reads theirs, until the shutdown. It is displayed, and shows
+/// when polling has to be taken over. `doors` is where the rows are.
 pub(crate) async fn exchange_status(
     doors: Cluster,
     me: watch::Receiver<Arc<Process>>,

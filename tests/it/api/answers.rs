@@ -8,16 +8,16 @@ use http::Request;
 use pd_api::deps::{Deps, SubmitError};
 use pd_base::time::Timestamp;
 use pd_channels::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
-use pd_domain::answer::Choice;
+use pd_domain::answer::{AnswerGrant, Choice};
 use pd_domain::channel::Channel;
 use pd_domain::command::Operation;
 use pd_domain::event::EventAction;
+use pd_domain::format::NEWEST;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{NotifyOutcome, PageId};
 use pd_domain::notify::{self, NotificationId};
 use pd_domain::user::User;
 use pd_pipeline::keyring::Keyring;
-use pd_pipeline::keyring::answers::AnswerGrant;
 use serde_json::json;
 use tower::ServiceExt as _;
 
@@ -29,8 +29,12 @@ const COOKIE: &str = "pd_answered=1";
 
 /// An installation with one incident, which is assigned to the user `eve`.
 fn installation() -> Fixture {
+    installation_in(NEWEST)
+}
+
+fn installation_in(format: u16) -> Fixture {
     let world = Fixture::new();
-    world.submit(Operation::EnableFormat { format: 4 });
+    world.submit(Operation::EnableFormat { format });
     world.send_event(EventAction::Trigger, "db");
     world
 }
@@ -48,8 +52,7 @@ async fn create_user(world: &Fixture, name: &str, role: &str) {
 
 fn grant(world: &Fixture, name: &str, incidents: &[u64]) -> AnswerGrant {
     let incidents = incidents.iter().copied().map(IncidentNumber::new).collect();
-    let revoked_at = world.state().links_revoked_at;
-    AnswerGrant::new(user(world, name).contact_methods[0].id, incidents, START, revoked_at)
+    AnswerGrant::new(&world.state(), user(world, name).contact_methods[0].id, incidents, START)
 }
 
 /// The token in a message to this user.
@@ -238,6 +241,31 @@ async fn a_bundle_is_acknowledged_together_or_one_by_one() {
 }
 
 #[tokio::test]
+async fn the_page_offers_what_else_waits() {
+    let world = installation();
+    for n in 2..=300 {
+        world.send_event(EventAction::Trigger, &n.to_string());
+    }
+    let first = token(&world, "eve", &Vec::from_iter(1..=200));
+    let page = pressed(&world, &first, "choice=acknowledge").await;
+    let (before, _) = page.split_once("\">100 more incidents wait for you").unwrap();
+    let others = before.rsplit('"').next().unwrap();
+    assert_has(&open(&world, others).await.text, &["Acknowledge all 100"]);
+    let page = pressed(&world, others, "choice=acknowledge").await;
+    assert!(!page.contains("not acknowledged") && !page.contains("for you"), "{page}");
+}
+
+#[tokio::test]
+async fn a_link_gives_an_observer_no_right() {
+    let world = installation();
+    create_user(&world, "obs", "observer").await;
+    let token = token(&world, "obs", &[1]);
+    assert!(!open(&world, &token).await.text.contains("<form"));
+    let page = press(&world, &token, "choice=resolve").await.text;
+    assert_has(&page, &["Your role may change only incidents that are assigned to you", "not acknowledged"]);
+}
+
+#[tokio::test]
 async fn a_token_ends_and_others_are_refused() {
     let world = installation();
     create_user(&world, "bob", "user").await;
@@ -321,7 +349,14 @@ impl Callbacks for Provider {
         let mut next = || words.next().unwrap_or_default();
         let (kind, id, whose, text) = (next(), next(), next(), next());
         Ok(vec![match kind.as_str() {
-            "text" => Received::Text { id, channel: Channel::Sms, from: whose, text },
+            "text" => Received::Text {
+                id,
+                channel: Channel::Sms,
+                from: whose,
+                text,
+                written_at: None,
+                reply_to: None,
+            },
             "choice" => Received::Choice { id, token: whose, choice: Choice::Acknowledge },
             "undelivered" => {
                 Received::Undelivered { token: whose, receipt: id, reason: "handset off".to_owned() }
@@ -372,16 +407,24 @@ async fn send_texts(world: &Fixture, sent: &[(&str, u64, u64)]) {
     }
 }
 
+/// Also while the nodes of a cluster are updated, and after that.
 #[tokio::test]
 async fn a_text_answers_the_latest_message() {
-    let world = installation();
+    for format in [4, NEWEST] {
+        answer_by_text(format).await;
+    }
+}
+
+async fn answer_by_text(format: u16) {
+    let world = installation_in(4);
     for key in ["web", "dns", "ntp"] {
         world.send_event(EventAction::Trigger, key);
     }
     send_texts(&world, &[("SM1", 1, 0), ("SM2", 2, 60), ("SM2", 3, 60)]).await;
+    world.submit(Operation::EnableFormat { format });
     world.advance(90);
-    let both =
-        "#2 web is down: acknowledged by you since 01:01\n#3 dns is down: acknowledged by you since 01:01";
+    let both = "#2 web is down: acknowledged by you since 01:01\n#3 dns is down: acknowledged by you since 01:01\n\
+                Waiting for you: #1, #4. Reply: ack all";
     let nothing = "Nothing was done";
     for (body, expected) in [
         ("text A1 +49170123456 4", both),
@@ -391,9 +434,12 @@ async fn a_text_answers_the_latest_message() {
         ("text A3 +49170999999 hello", ""),
         (
             "text A4 +49170123456 resolve #4",
-            "Nothing was done: you got no message about such an incident lately.",
+            "Nothing was done: you got no message about such an incident lately.\nWaiting for you: #1, #4. Reply: ack all",
         ),
-        ("text A5 +49170123456 resolve #1", "#1 db is down: resolved by you at 01:01"),
+        (
+            "text A5 +49170123456 resolve #1",
+            "#1 db is down: resolved by you at 01:01\nWaiting for you: #4. Reply: ack 4",
+        ),
     ] {
         assert_eq!(call_back(&world, body).await, (200, expected.to_owned()), "{body}");
     }

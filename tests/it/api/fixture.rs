@@ -220,7 +220,7 @@ impl Fixture {
         let (events, archive) = (Arc::new(StoredEvents::default()), Arc::new(MemoryArchive::new()));
         let (process, told) = watch::channel(Arc::new(ready_process()));
         let parts = Deps {
-            incidents,
+            incidents: incidents.clone(),
             notify: watch::channel(Arc::default()).1,
             state_reader: stage.clone(),
             subscriptions: streams,
@@ -228,6 +228,13 @@ impl Fixture {
             events: events.clone(),
             senders: Arc::new(NoSenders),
             event_routes: Router::new().route("/v2/enqueue", post(echo_key)),
+            answers: pd_api::answers::Intake::new(
+                incidents.clone(),
+                watch::channel(Arc::default()).1,
+                stage.clone(),
+                keyring.clone(),
+                clock.clone(),
+            ),
             commands: stage.clone(),
             keyring: keyring.clone(),
             ids: ids.clone(),

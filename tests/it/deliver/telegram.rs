@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
+use pd_domain::answer::AnswerGrant;
 use pd_domain::channel::Channel;
 use pd_domain::id::IncidentNumber;
 use pd_pipeline::keyring::Keyring;
-use pd_pipeline::keyring::answers::AnswerGrant;
 use pd_pipeline::notify::transport::{Message, Outcome};
 
 use super::outcome_text;
@@ -67,7 +67,12 @@ async fn a_button_names_any_incident() {
     for (n, number) in [1, 12_345, (1 << 38) - 1].into_iter().enumerate() {
         let contact = "PZZZZZZ".parse().unwrap();
         let now = Timestamp::from_millis(4_200_000_000_000);
-        let grant = AnswerGrant::new(contact, vec![IncidentNumber::new(number)], now, Timestamp::EPOCH);
+        let grant = AnswerGrant {
+            contact_method: contact,
+            incidents: vec![IncidentNumber::new(number)],
+            sent_at: now,
+            epoch: Some(0),
+        };
         let token = Some(Keyring::new([7; 32]).sign_answer(&grant));
         let message = Message { token, ..fixture::message_to(ANN.to_string()) };
         let outcome = transports.by_channel[&Channel::Telegram].send(&message).await;

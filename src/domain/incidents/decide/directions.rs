@@ -71,7 +71,7 @@ fn note(draft: &mut Draft, number: IncidentNumber, by: Agent, text: &Arc<str>) {
     let is_same =
         |it: &LogEntry| matches!(&it.what, LogEntryKind::Annotated { content, .. } if content == text);
     let is_new = draft.incident(number).is_some_and(|it| !it.timeline.iter().any(is_same));
-    if is_new && command::accepts_notes(draft, number) {
+    if is_new && draft.incident(number).is_some_and(|incident| incident.accepts_notes()) {
         draft.flush_repeats(number);
         draft.emit(Fact::NoteAdded { number, by, content: text.clone(), at: draft.now });
     }

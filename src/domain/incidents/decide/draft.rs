@@ -7,6 +7,8 @@ use pd_base::time::Timestamp;
 
 use super::Decision;
 use crate::event::EventAddress;
+use crate::format::CONVERSATIONS;
+use crate::forward::events::queued_by;
 use crate::id::{IncidentNumber, ObjectId};
 use crate::incident::{Incident, PageId};
 use crate::incidents::evolve::evolve;
@@ -68,8 +70,13 @@ impl Draft {
         &self.facts
     }
 
-    /// Records a fact and applies it to the state.
+    /// Records a fact and applies it to the state, after what is forwarded because of it.
     pub(super) fn emit(&mut self, fact: Fact) {
+        if self.state.format >= CONVERSATIONS {
+            for (forwards, event) in queued_by(&self.state, &fact) {
+                self.emit(Fact::ForwardQueued { forwards, event });
+            }
+        }
         evolve(&mut self.state, &fact);
         self.facts.push(fact);
     }
@@ -95,8 +102,7 @@ impl Draft {
     }
 
     pub(super) fn next_page_id(&self) -> PageId {
-        let epoch = self.state.account.as_ref().map_or(0, |account| account.epoch);
-        PageId::new(epoch, self.state.pages_total + 1)
+        PageId::new(self.state.epoch(), self.state.pages_total + 1)
     }
 
     /// Pages the incident's assignees at the end of the batch. `Purpose::Triggered` wins over later purposes, since it

@@ -135,7 +135,7 @@ fn apply(
 /// Adds a note about what was assumed to make sense of the event.
 fn note_assumptions(draft: &mut Draft, number: IncidentNumber, integration: IntegrationId, event: &Event) {
     let Some(assumed) = &event.assumptions else { return };
-    if super::command::accepts_notes(draft, number) {
+    if draft.incident(number).is_some_and(|incident| incident.accepts_notes()) {
         let content = format!("The event was adjusted: {assumed}").into();
         let (by, at) = (Agent::Integration(integration), draft.now);
         draft.emit(Fact::NoteAdded { number, by, content, at });

@@ -3,6 +3,7 @@
 use super::contact_method::{Recorded, record_outcome};
 use super::draft::Draft;
 use super::{escalation, information};
+use crate::answer::conversation::MessageNote;
 use crate::id::IncidentNumber;
 use crate::incident::{PageId, PageState, UnreachedReason};
 use crate::incidents::fact::Fact;
@@ -61,6 +62,13 @@ pub(super) fn decide(draft: &mut Draft, fact: &notify::Fact) {
             ..
         } => {
             unreached_responder(draft, number);
+        }
+        notify::Fact::MessageNoted(ref note) => {
+            if note.epoch == draft.state.epoch() {
+                // Also without the user, so that the notes are counted.
+                let message = note.message.clone().filter(|_| draft.state.users.contains_key(&note.user));
+                draft.emit(Fact::MessageNoted(Box::new(MessageNote { message, ..(**note).clone() })));
+            }
         }
         notify::Fact::PageSettled { .. } => {}
         notify::Fact::PagePlanned(_)

@@ -382,7 +382,7 @@ pub(super) fn record_results(
         draft.emit(Fact::PriorityChanged { number, by, priority: Some(priority), at });
     }
     for content in std::mem::take(&mut judged.notes) {
-        if super::command::accepts_notes(draft, number) {
+        if draft.incident(number).is_some_and(|incident| incident.accepts_notes()) {
             draft.emit(Fact::NoteAdded { number, by, content, at });
         }
     }

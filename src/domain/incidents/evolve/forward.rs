@@ -1,99 +1,25 @@
-//! Fills the queues of forwards. They follow from the facts about incidents, so forwarding makes no journal entry larger.
-//!
-//! Stored facts refer to queued events by number: queueing other events than these needs a new format.
+//! Fills the queues of forwards.
 
 use std::sync::Arc;
 
-use pd_base::time::Timestamp;
-
-use crate::event::EventAction::{self, Acknowledge, Resolve, Trigger};
-use crate::event::{DedupKey, EventExcerpt, Severity};
+use crate::format::CONVERSATIONS;
+use crate::forward::events::queued_by;
 use crate::forward::queue::QueuedEvent;
-use crate::id::{IncidentNumber, ServiceId};
-use crate::incident::{Alert, AlertPosition, Incident, LogEntry, LogEntryKind, Status};
+use crate::id::ObjectId;
 use crate::incidents::fact::Fact;
 use crate::incidents::state::State;
 
-/// At most one repeat of an alert is forwarded in each such time.
-const REPEAT_MILLIS: i64 = 60_000;
-
-type Events = Vec<(ServiceId, QueuedEvent)>;
-
-/// Call it before the fact is applied.
-pub(super) fn enqueue(state: &mut State, fact: &Fact) {
-    if state.forwards.is_empty() {
-        return;
-    }
-    if let Fact::ObjectDeleted { id, .. } = fact {
-        state.forward_queues.remove(id);
-    }
-    for (service, event) in events(state, fact).unwrap_or_default() {
-        let event = Arc::new(event);
-        for forward in state.forwards.referrers(service) {
-            state.forward_queues.entry(forward.id).or_default().push(Arc::clone(&event));
-        }
+pub(super) fn enqueue(state: &mut State, forwards: &[ObjectId], event: &Arc<QueuedEvent>) {
+    for forward in forwards {
+        state.forward_queues.entry(*forward).or_default().push(Arc::clone(event));
     }
 }
 
-fn events(state: &State, fact: &Fact) -> Option<Events> {
-    let known = |number: &IncidentNumber, index: &u32| {
-        Some(state.alert(AlertPosition { number: *number, index: *index })?.1)
-    };
-    let one = |alert: &Alert, action, at: &Timestamp| Some(vec![of_alert(state, alert, action, *at)?]);
-    match fact {
-        Fact::IncidentOpened(opened) => Some(of_incident(state, &Incident::new(opened), Trigger, opened.at)),
-        Fact::AlertAdded { alert, at, .. } => one(alert, Trigger, at),
-        Fact::IncidentReopened { number, alert, address, at, .. } => {
-            one(&Alert { first: *address, ..known(number, alert)?.clone() }, Trigger, at)
+/// Before format 6, the facts about incidents imply what is queued. Call it before the fact is applied.
+pub(super) fn enqueue_implied(state: &mut State, fact: &Fact) {
+    if state.format < CONVERSATIONS {
+        for (forwards, event) in queued_by(state, fact) {
+            enqueue(state, &forwards, &event);
         }
-        Fact::AlertRepeated { number, alert, last_at, latest, .. } => {
-            let is_due = |it: &&Alert| {
-                it.is_open() && it.latest_at.as_millis() / REPEAT_MILLIS < last_at.as_millis() / REPEAT_MILLIS
-            };
-            one(&Alert { first: *latest, ..known(number, alert).filter(is_due)?.clone() }, Trigger, last_at)
-        }
-        Fact::AlertResolved { number, alert, at, .. } => one(known(number, alert)?, Resolve, at),
-        Fact::IncidentAcknowledged { number, at, .. } => {
-            let incident = state.incidents.get(number).filter(|it| it.status == Status::Triggered)?;
-            Some(of_incident(state, incident, Acknowledge, *at))
-        }
-        Fact::IncidentResolved { number, at, .. } => {
-            Some(of_incident(state, state.incidents.get(number)?, Resolve, *at))
-        }
-        _ => None,
     }
-}
-
-/// An alert belongs to the service that received it, wherever rules and merges have taken it.
-fn of_alert(
-    state: &State,
-    alert: &Alert,
-    action: EventAction,
-    at: Timestamp,
-) -> Option<(ServiceId, QueuedEvent)> {
-    let (dedup_key, excerpt) = (alert.dedup_key.clone(), alert.digest.clone());
-    Some((
-        state.integration(alert.integration)?.0.id,
-        QueuedEvent { at, action, dedup_key, excerpt, trigger: Some(alert.first) },
-    ))
-}
-
-fn of_incident(state: &State, incident: &Incident, action: EventAction, at: Timestamp) -> Events {
-    let open = incident.alerts.iter().filter(|it| it.is_open());
-    let mut events: Events = open.filter_map(|it| of_alert(state, it, action, at)).collect();
-    // Opened by a user or a heartbeat; a merge may have given it alerts since.
-    let by_request = |it: &LogEntry| it.what == LogEntryKind::Triggered { alert: None };
-    if incident.alerts.is_empty() || incident.timeline.first().is_some_and(by_request) {
-        let dedup_key = DedupKey::new(format!("pd/incident/{}", incident.number));
-        let excerpt = EventExcerpt {
-            summary: incident.title.clone(),
-            source: "pd".into(),
-            severity: Severity::Error,
-            component: None,
-            group: None,
-            class: None,
-        };
-        events.push((incident.service, QueuedEvent { at, action, dedup_key, excerpt, trigger: None }));
-    }
-    events
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pd_base::time::Timestamp;
 
-use crate::id::{IncidentNumber, ServiceId};
+use crate::id::{IncidentNumber, ServiceId, UserId};
 use crate::incident::{Incident, Status};
 use crate::incidents::state::{OpenCount, State, Timer};
 
@@ -45,6 +45,11 @@ impl IndexKeys {
     }
 }
 
+fn waits_for(incident: &Incident) -> impl Iterator<Item = UserId> {
+    let waits = incident.status == Status::Triggered && incident.hold.is_none();
+    incident.assignments.iter().filter(move |_| waits).map(|it| it.user)
+}
+
 /// Inserts an incident and indexes it: timers, counts, resolved incidents, open alerts, open keys and groups.
 pub(in crate::incidents) fn insert_incident(state: &mut State, incident: Arc<Incident>) {
     let (number, service) = (incident.number, incident.service);
@@ -68,6 +73,7 @@ pub(in crate::incidents) fn insert_incident(state: &mut State, incident: Arc<Inc
         }
     }
     update_counts(state, number, service, standing.status, true);
+    state.waiting.extend(waits_for(&incident).map(|user| (user, number)));
     state.incidents.insert(number, incident);
 }
 
@@ -81,7 +87,14 @@ pub(super) fn change(
     let Some(incident) = state.incidents.get_mut(&number) else { return };
     let incident = Arc::make_mut(incident);
     let before = IndexKeys::of(incident);
+    let waited_for: Vec<_> = waits_for(incident).collect();
     f(incident);
+    if !waits_for(incident).eq(waited_for.iter().copied()) {
+        for user in waited_for {
+            state.waiting.remove(&(user, number));
+        }
+        state.waiting.extend(waits_for(incident).map(|user| (user, number)));
+    }
     incident.revision = incident.revision.saturating_add(1);
     incident.updated_at = incident.updated_at.max(at);
     let after = IndexKeys::of(incident);

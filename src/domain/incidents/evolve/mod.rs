@@ -16,6 +16,8 @@ use std::sync::Arc;
 use super::fact::Fact;
 use super::state::{Account, CommandRecord, Door, Quarantined, State};
 use crate::action::LastActor;
+use crate::answer::conversation::Conversations;
+use crate::format::CONVERSATIONS;
 use crate::heartbeat::Health;
 use crate::incident::{Agent, Escalation, LogEntryKind, PageState, Status};
 use crate::schedule::Schedule;
@@ -39,7 +41,7 @@ pub use timeline::TIMELINE_MAX;
 
 /// Applies one fact and updates every index. Must be deterministic: times, users and ids come from the fact.
 pub fn evolve(state: &mut State, fact: &Fact) {
-    forward::enqueue(state, fact);
+    forward::enqueue_implied(state, fact);
     match *fact {
         Fact::Founded { id_key, at, fallback_user } => {
             state.account.get_or_insert(Account { id_key, founded_at: at, fallback_user, epoch: 0 });
@@ -48,8 +50,25 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             if let Some(account) = &mut state.account {
                 (account.epoch, state.pages_total) = (epoch, 0);
             }
+            state.conversations =
+                Conversations { answers: state.conversations.answers.clone(), ..Conversations::default() };
         }
-        Fact::FormatEnabled { format, at: _ } => state.format = format,
+        Fact::FormatEnabled { format, at: _ } => {
+            if state.format < CONVERSATIONS && format >= CONVERSATIONS {
+                // Messages from before the switch can still be answered.
+                state.conversations = Conversations::from_timelines(state);
+            }
+            state.format = format;
+        }
+        Fact::MessageNoted(ref note) => state.conversations.note(note),
+        Fact::MessageUndelivered { user, contact_method, ref receipt } => {
+            state.conversations.mark_undelivered(user, contact_method, receipt);
+        }
+        Fact::AnswerDecided(ref answer) => state.conversations.add_answer(Arc::clone(answer)),
+        Fact::PollChanged { ref provider, ref poll } => {
+            _ = state.polls.insert(Arc::clone(provider), poll.clone())
+        }
+        Fact::ForwardQueued { ref forwards, ref event } => forward::enqueue(state, forwards, event),
         Fact::LinksRevoked { at } => state.links_revoked_at = at,
         Fact::DoorOpened { door, process, at } => {
             state.doors.insert(door, Door { process, opened_at: at });
@@ -83,6 +102,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::UserDeleted { id } => {
             state.users.remove(&id);
             state.last_actions.remove(&id);
+            state.conversations.remove_user(id);
             config::remove_from_teams(state, id.object_id());
         }
         Fact::ContactMethodSet { user, ref method } => {
@@ -111,6 +131,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             state.objects_total += u64::from(object.get().insert_into(state));
         }
         Fact::ObjectDeleted { kind, id } => {
+            state.forward_queues.remove(&id);
             if let Some(remove) = state.table(kind).map(|table| table.remover()) {
                 remove(state, id);
             }

@@ -9,6 +9,7 @@ mod combinations;
 mod commands;
 mod configuration;
 mod contact_methods;
+mod conversations;
 mod events;
 mod heartbeats;
 mod indices;

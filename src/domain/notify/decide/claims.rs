@@ -40,7 +40,8 @@ impl Draft {
 
     fn claim_one(&mut self, process: Uuid, ids: Vec<NotificationId>) {
         let deadline = self.now.plus(CLAIM_DEADLINE);
-        self.emit(Fact::NotificationsClaimed { ids, process, deadline, at: self.now });
+        self.emit(Fact::NotificationsClaimed { ids: ids.clone(), process, deadline, at: self.now });
+        self.note_claim(&ids);
     }
 
     /// The next messages to a contact method, at most `room`: one that goes alone; or else the next one or, where the

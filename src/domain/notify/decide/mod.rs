@@ -7,6 +7,7 @@
 
 mod claims;
 mod events;
+mod messages;
 mod outcomes;
 mod pages;
 mod retry;

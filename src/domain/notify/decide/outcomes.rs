@@ -33,6 +33,7 @@ impl Draft {
                 .is_some_and(|m| matches!(m.progress, Progress::Claimed { process: by, .. } if by == process))
         };
         let ids: Vec<_> = ids.iter().copied().filter(claimed).collect();
+        self.note_outcome(&ids, outcome);
         match outcome {
             AttemptOutcome::Sent { receipt } => {
                 self.end_all(&ids, &NotifyOutcome::Sent { receipt: Arc::clone(receipt) });

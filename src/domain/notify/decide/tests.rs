@@ -131,6 +131,7 @@ fn show_one(fact: &Fact) -> String {
         }
         Fact::PageCheckPlanned { page, .. } => format!("check {}", page.n()),
         Fact::DeliveryFailed { page, .. } => format!("undelivered {}", page.n()),
+        Fact::MessageNoted(note) => format!("note {}", note.n),
         Fact::EpochStarted { epoch, .. } => format!("epoch {epoch}"),
         Fact::FormatEnabled { format, .. } => format!("format {format}"),
     }

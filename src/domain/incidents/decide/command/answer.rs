@@ -3,8 +3,12 @@
 use std::sync::Arc;
 
 use super::{check, contact_method, execute_for};
-use crate::answer::ANSWERS_FORMAT;
+use crate::answer::conversation::SentMessage;
+use crate::answer::plan::{Plan, plan};
+use crate::answer::poll::PollChange;
+use crate::answer::{ANSWERS_FORMAT, Answer, Effect, Refusal};
 use crate::command::{Actor, CommandOutput, Operation, Rejection};
+use crate::format::CONVERSATIONS;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{Incident, LogEntryKind, NotifyOutcome, Status};
 use crate::incidents::decide::contact_method::{Recorded, record_outcome};
@@ -14,6 +18,38 @@ use crate::incidents::fact::Fact;
 use crate::recipient::Recipient;
 use crate::responder::Reply;
 use crate::user::{Channel, User};
+
+/// Decides an answer, once: also one that changes nothing is recorded.
+pub(super) fn receive(draft: &mut Draft, answer: &Answer) -> Result<CommandOutput, Rejection> {
+    check::format(draft, CONVERSATIONS)?;
+    let Plan { operation, mut result, is_new } =
+        plan(&draft.state, &draft.state.conversations, answer, draft.now);
+    let before = draft.savepoint();
+    if let Some(operation) = operation
+        && let Err(rejection) = execute_for(draft, Actor { user: result.user, token: None }, &operation)
+    {
+        draft.roll_back(before);
+        result.effect = Effect::Refused(Refusal::Rejected(rejection.to_string().into()));
+    }
+    if is_new {
+        draft.emit(Fact::AnswerDecided(Arc::new(answer.decided(result.clone(), draft.now))));
+    }
+    Ok(CommandOutput::Answered(Box::new(result)))
+}
+
+pub(super) fn change_poll(
+    draft: &mut Draft,
+    provider: &Arc<str>,
+    change: &PollChange,
+) -> Result<CommandOutput, Rejection> {
+    check::format(draft, CONVERSATIONS)?;
+    let old = draft.state.polls.get(provider).cloned().unwrap_or_default();
+    let poll = old.changed(change, draft.now);
+    if poll != old {
+        draft.emit(Fact::PollChanged { provider: Arc::clone(provider), poll });
+    }
+    Ok(CommandOutput::Changed)
+}
 
 /// Executes the operations. The timelines of the incidents that they change say by which contact method the user answered.
 pub(super) fn answer(
@@ -91,6 +127,10 @@ pub(super) fn report_undelivered(
         if is_needed {
             draft.emit(Fact::DeliveryFailed { number, user, receipt: Arc::clone(receipt), at });
         }
+    }
+    let is_it = |it: &Arc<SentMessage>| it.contact_method == contact_method && it.receipt() == Some(receipt);
+    if draft.state.conversations.messages_to(user).any(|it| it.is_accepted() && is_it(it)) {
+        draft.emit(Fact::MessageUndelivered { user, contact_method, receipt: Arc::clone(receipt) });
     }
     if let Some(recorded) = recorded {
         record_outcome(draft, (Recipient::User(user), contact_method), &outcome, recorded);

@@ -40,7 +40,6 @@ pub use administrators::keeps_administrator;
 pub(super) use alert_update::update_alert;
 pub(super) use configure::dry_run;
 pub(super) use maintenance::process_due_windows;
-pub(super) use notes::accepts_notes;
 pub(super) use schedule::preview;
 
 use pd_base::mutants::{self, Mutant};
@@ -248,6 +247,8 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::SwapShifts { schedule, overrides } => overrides::swap(draft, *schedule, overrides),
         Operation::RateIncident { incident, worth_it } => rating::rate(draft, user, *incident, *worth_it),
         Operation::AdvanceForward(progress) => forward::advance(draft, progress),
+        Operation::ReceiveAnswer(received) => answer::receive(draft, received),
+        Operation::ChangePoll { provider, change } => answer::change_poll(draft, provider, change),
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
 }

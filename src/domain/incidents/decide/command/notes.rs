@@ -16,10 +16,11 @@ pub(super) const NOTES_MAX: usize = 200;
 const LINKS_MAX: usize = 50;
 const HREF_MAX: usize = 2_048;
 
-/// Whether the incident can take another note.
-pub(in crate::incidents::decide) fn accepts_notes(draft: &Draft, number: IncidentNumber) -> bool {
-    let notes = |what: &LogEntryKind| matches!(what, LogEntryKind::Annotated { .. });
-    draft.incident(number).is_some_and(|incident| count_entries(incident, notes) < NOTES_MAX)
+impl Incident {
+    /// Whether it can take another note.
+    pub(crate) fn accepts_notes(&self) -> bool {
+        count_entries(self, |what| matches!(what, LogEntryKind::Annotated { .. })) < NOTES_MAX
+    }
 }
 
 /// Resolved incidents accept notes until they are archived, since causes are often noted afterwards.

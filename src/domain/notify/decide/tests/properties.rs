@@ -260,7 +260,7 @@ impl World {
                 }
             }
             Fact::FormatEnabled { .. } => self.ranked_since = Some(self.now),
-            Fact::EpochStarted { .. } | Fact::PageCheckPlanned { .. } => {}
+            Fact::EpochStarted { .. } | Fact::PageCheckPlanned { .. } | Fact::MessageNoted(_) => {}
         }
     }
 

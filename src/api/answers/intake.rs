@@ -1,0 +1,251 @@
+//! Stores what providers pass on. It checks signatures and hides addresses and links; what an answer means is not its
+//! business.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::clock::{SharedClock, within};
+use pd_base::mutex::Mutex;
+use pd_channels::answers::Received;
+use pd_channels::check_address;
+use pd_domain::answer::conversation::Conversations;
+use pd_domain::answer::plan::{Plan, plan};
+use pd_domain::answer::{
+    ANSWERS_FORMAT, Address, Answer, AnswerGrant, AnswerResult, Effect, Refusal, Said, Words, Writer,
+    own_words,
+};
+use pd_domain::channel::Channel;
+use pd_domain::command::{Actor, CommandOutput, CommandResult, Operation};
+use pd_domain::format::CONVERSATIONS;
+use pd_domain::id::UserId;
+use pd_domain::incident::{LogEntryKind, NotifyOutcome};
+use pd_domain::incidents::state::State;
+use pd_domain::notify;
+use pd_pipeline::keyring::Keyring;
+use tokio::sync::watch;
+
+use crate::deps::{Commands, SubmitError};
+use crate::sha256_hex;
+
+/// How long an answer or a report waits until the incidents stage knows its message.
+const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Clone)]
+pub struct Intake {
+    pub(super) incidents: watch::Receiver<Arc<State>>,
+    notify: watch::Receiver<Arc<notify::state::State>>,
+    pub(super) commands: Arc<dyn Commands>,
+    pub(super) keyring: Arc<Keyring>,
+    pub(super) clock: SharedClock,
+    /// The answers that this process has decided while the stored format has no place for them.
+    unrecorded: Arc<Mutex<Conversations>>,
+}
+
+/// What came of something that a provider passed on.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Handled {
+    Decided(AnswerResult),
+    /// Somebody wants to know how the incidents of this message stand.
+    Asked(AnswerGrant),
+    /// This installation has not signed its token.
+    InvalidToken,
+    /// A report, or a text that gets no reply.
+    Silent,
+}
+
+impl Intake {
+    pub fn new(
+        incidents: watch::Receiver<Arc<State>>,
+        notify: watch::Receiver<Arc<notify::state::State>>,
+        commands: Arc<dyn Commands>,
+        keyring: Arc<Keyring>,
+        clock: SharedClock,
+    ) -> Self {
+        Self { incidents, notify, commands, keyring, clock, unrecorded: Arc::default() }
+    }
+
+    pub(super) fn state(&self) -> Arc<State> {
+        Arc::clone(&self.incidents.borrow())
+    }
+
+    /// Returns once it is durable and has had its effect.
+    ///
+    /// # Errors
+    /// It may not have been stored, and can be repeated.
+    pub async fn receive(&self, received: &Received) -> Result<Handled, SubmitError> {
+        match received {
+            Received::Choice { id, token, choice } => {
+                let Some(grant) = self.keyring.read_answer(token) else { return Ok(Handled::InvalidToken) };
+                self.answer(grant, Said::Choice(choice.clone()), Some(id)).await.map(Handled::Decided)
+            }
+            Received::Question { token } => {
+                Ok(self.keyring.read_answer(token).map_or(Handled::InvalidToken, Handled::Asked))
+            }
+            Received::Text { id, channel, from, text, written_at, reply_to } => {
+                let written_at = written_at.unwrap_or_else(|| self.clock.now());
+                let (address, text) = (self.address(*channel, from), own_words(text));
+                // What strangers chat about is not stored.
+                if Words::parse(&text).is_none() && address.contact_methods(&self.state()).is_empty() {
+                    return Ok(Handled::Silent);
+                }
+                self.wait_for_messages().await?;
+                let from = Writer::Address { address, reply_to: reply_to.as_deref().map(Arc::from) };
+                let answer = Answer { id: Some(hashed(id)), from, written_at, said: Said::Text(text.into()) };
+                self.submit(answer).await.map(Handled::Decided)
+            }
+            Received::Undelivered { token, receipt, reason } => {
+                if let Some(grant) = self.keyring.read_answer(token) {
+                    self.report(&grant, receipt, reason).await?;
+                }
+                Ok(Handled::Silent)
+            }
+        }
+    }
+
+    /// An answer with the token of its message. A repetition with the same `id` does nothing.
+    pub(super) async fn answer(
+        &self,
+        grant: AnswerGrant,
+        said: Said,
+        id: Option<&str>,
+    ) -> Result<AnswerResult, SubmitError> {
+        let written_at = self.clock.now();
+        self.submit(Answer { id: id.map(hashed), from: Writer::Token(grant), written_at, said }).await
+    }
+
+    fn address(&self, channel: Channel, from: &str) -> Address {
+        let read = check_address(channel, from, None).ok();
+        // Older releases stored telephone numbers with the country's code.
+        let texts = read.iter().flat_map(|it| [Some(it.address.clone()), it.with_country_code()]).flatten();
+        let fingerprints = texts.map(|text| self.keyring.fingerprint(&text)).collect();
+        Address { channel, fingerprints, country_code: read.and_then(|it| it.country_code) }
+    }
+
+    /// Commands go first, so a text could overtake the note about the message that it answers.
+    async fn wait_for_messages(&self) -> Result<(), SubmitError> {
+        let notify = Arc::clone(&self.notify.borrow());
+        let noted = (notify.epoch, notify.message_notes);
+        self.wait_for(|state| state.account.is_some() && (state.epoch(), state.conversations.notes) >= noted)
+            .await
+    }
+
+    async fn wait_for(&self, condition: impl Fn(&State) -> bool) -> Result<(), SubmitError> {
+        let mut incidents = self.incidents.clone();
+        let reached = async { incidents.wait_for(|state| condition(state)).await.is_ok() };
+        if within(&*self.clock, MESSAGE_TIMEOUT, reached).await == Some(true) {
+            return Ok(());
+        }
+        let reason = "the latest messages are not recorded yet".to_owned();
+        Err(SubmitError::Unavailable { reason, retry_after: MESSAGE_TIMEOUT })
+    }
+
+    async fn submit(&self, answer: Answer) -> Result<AnswerResult, SubmitError> {
+        let state = self.state();
+        if state.format < CONVERSATIONS {
+            return self.submit_operations(&state, &answer).await;
+        }
+        // Polling reads answers again and again, and an idle server writes nothing.
+        let known = plan(&state, &state.conversations, &answer, self.clock.now());
+        drop(state);
+        if !known.is_new {
+            return Ok(known.result);
+        }
+        let command = Operation::ReceiveAnswer(Box::new(answer));
+        let reason = match self.commands.submit(Actor::SERVER, None, command).await? {
+            CommandResult::Done(CommandOutput::Answered(result)) => return Ok(*result),
+            CommandResult::Done(_) => "it had an unexpected result".to_owned(),
+            CommandResult::Rejected(rejection) => rejection.to_string(),
+        };
+        Ok(rejected(known.result, &reason))
+    }
+
+    /// Until the switch to format 6, processes of the previous release may have to decide the command. So the same rules
+    /// run here, and their operations are submitted.
+    async fn submit_operations(&self, state: &State, answer: &Answer) -> Result<AnswerResult, SubmitError> {
+        let answers = self.unrecorded.lock().answers.clone();
+        let conversations = match answer.from {
+            Writer::Token(_) => Conversations { answers, ..Conversations::default() },
+            Writer::Address { .. } => Conversations { answers, ..Conversations::from_timelines(state) },
+        };
+        let Plan { operation, mut result, is_new } = plan(state, &conversations, answer, self.clock.now());
+        let operations = match operation {
+            Some(Operation::Answer { operations, .. }) if state.format < ANSWERS_FORMAT => operations,
+            operation => Vec::from_iter(operation),
+        };
+        for (n, operation) in operations.into_iter().enumerate() {
+            let (actor, key) =
+                (Actor { user: result.user, token: None }, answer.id.clone().filter(|_| n == 0));
+            if let CommandResult::Rejected(rejection) = self.commands.submit(actor, key, operation).await? {
+                result = rejected(result, &rejection.to_string());
+                break;
+            }
+        }
+        if is_new {
+            self.unrecorded.lock().add_answer(Arc::new(answer.decided(result.clone(), self.clock.now())));
+        }
+        Ok(result)
+    }
+
+    async fn report(&self, grant: &AnswerGrant, receipt: &str, reason: &str) -> Result<(), SubmitError> {
+        self.wait_for(|state| state.account.is_some()).await?;
+        let Ok(user) = grant.owner(&self.state(), self.clock.now()).map(|user| user.id) else {
+            return Ok(());
+        };
+        self.wait_for(|state| is_sent(state, user, grant, receipt).is_some()).await?;
+        if is_sent(&self.state(), user, grant, receipt) != Some(true) {
+            return Ok(());
+        }
+        let contact_method = grant.contact_method;
+        let operation = Operation::ReportUndelivered {
+            incidents: grant.incidents.clone(),
+            user,
+            contact_method,
+            receipt: receipt.into(),
+            reason: reason.into(),
+        };
+        let key =
+            sha256_hex(&format!("undelivered:{contact_method}:{}:{receipt}", grant.sent_at.as_millis()));
+        self.commands.submit(Actor::SERVER, Some(key.into()), operation).await.map(drop)
+    }
+}
+
+/// Earlier formats have the same as the key of the command.
+fn hashed(id: &str) -> Arc<str> {
+    sha256_hex(&format!("answer:0:{id}")).into()
+}
+
+fn rejected(result: AnswerResult, reason: &str) -> AnswerResult {
+    AnswerResult { effect: Effect::Refused(Refusal::Rejected(reason.into())), ..result }
+}
+
+/// Whether this message counts as sent: only then does a report change something. `None`: its outcome is not recorded yet.
+fn is_sent(state: &State, user: UserId, grant: &AnswerGrant, receipt: &str) -> Option<bool> {
+    let mut messages =
+        state.conversations.messages_to(user).filter(|it| it.contact_method == grant.contact_method);
+    let known = messages.find(|it| it.receipt().is_some_and(|known| **known == *receipt));
+    if grant.incidents.is_empty() {
+        // A test has no timeline.
+        let method = state.users.get(&user)?.contact_method(grant.contact_method)?;
+        let by_health = method.health.sent_at.filter(|at| *at >= grant.sent_at).map(|_| true);
+        return known.map(|it| it.is_accepted()).or(by_health);
+    }
+    let incidents = grant.incidents.iter().filter_map(|number| state.incidents.get(number));
+    if incidents.clone().next().is_none() {
+        return Some(known.is_some_and(|it| it.is_accepted()));
+    }
+    let outcomes = incidents.flat_map(|incident| incident.timeline.iter().rev()).filter_map(|entry| {
+        let LogEntryKind::Notified { contact_method, outcome, .. } = &entry.what else { return None };
+        (*contact_method == grant.contact_method).then_some((entry.at, outcome))
+    });
+    let own = outcomes.clone().find_map(|(_, outcome)| match outcome {
+        NotifyOutcome::Sent { receipt: it } => (**it == *receipt).then_some(true),
+        NotifyOutcome::Undelivered { receipt: it, .. } => (**it == *receipt).then_some(false),
+        NotifyOutcome::Failed { .. } | NotifyOutcome::Unknown { .. } => None,
+    });
+    // Its outcome was recorded as unknown, and the page has continued for that reason.
+    let is_unknown = |(at, outcome): (_, &NotifyOutcome)| {
+        at >= grant.sent_at && matches!(outcome, NotifyOutcome::Unknown { .. })
+    };
+    own.or_else(|| outcomes.clone().any(is_unknown).then_some(false))
+        .or(known.map(|it| it.is_accepted()).filter(|is| !is))
+}

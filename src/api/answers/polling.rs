@@ -1,0 +1,181 @@
+//! Asks providers for answers and reports, so that `pd` needs no public address. Where several processes share a store, one
+//! of them asks each provider, and the others take over when it ends or cannot reach the provider.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_base::backoff::Backoff;
+use pd_base::ids::SharedIds;
+use pd_channels::answers::{Awaited, AwaitedMessage, Polled, Received};
+use pd_domain::answer::conversation::{Conversations, Delivery, SentMessage};
+use pd_domain::answer::poll::PollChange;
+use pd_domain::answer::{AnswerGrant, AnswerResult, Reply};
+use pd_domain::command::{Actor, Operation};
+use pd_domain::format::CONVERSATIONS;
+use pd_domain::notify::limits::REPORT_TIMEOUT;
+use uuid::Uuid;
+
+use super::intake::{Handled, Intake};
+
+/// How often a process checks whether the owner still runs; up to as long again at random.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// After so many failed requests in a row, the owner lets another process try, and waits so long.
+const FAILURES_MAX: u32 = 2;
+const RELEASED_FOR: Duration = Duration::from_secs(10);
+/// Attempts to store an answer, and the pauses between them.
+const ATTEMPTS_MAX: u32 = 12;
+const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
+const NOT_STORED: &str = "Your answer may not have been stored. Please answer again.";
+
+/// Writes what whoever answered is told.
+#[async_trait]
+pub trait Wording: Send + Sync {
+    /// `None`: nothing.
+    async fn reply(&self, to: &Received, handled: &Handled) -> Option<String>;
+}
+
+/// The processes that share a store.
+#[derive(Clone)]
+pub struct Peers {
+    /// This one.
+    pub process: Uuid,
+    /// As far as this one knows.
+    pub is_running: Arc<dyn Fn(Uuid) -> bool + Send + Sync>,
+}
+
+pub struct Polling {
+    pub intake: Intake,
+    pub wording: Arc<dyn Wording>,
+    /// `None`: there can be no other process.
+    pub peers: Option<Peers>,
+    pub ids: SharedIds,
+}
+
+impl Polling {
+    /// Runs until it is dropped.
+    pub async fn run(&self, provider: &dyn Polled) {
+        if self.intake.incidents.clone().wait_for(|state| state.account.is_some()).await.is_err() {
+            return;
+        }
+        let name = provider.name();
+        // Beyond the stored one by what was for nobody.
+        let (mut position, mut failures) = (self.stored_position(name), 0);
+        loop {
+            if let Some((name, peers)) = self.ownership(name)
+                && self.owner(name) != Some(peers.process)
+            {
+                self.take_over(name, peers).await;
+                (position, failures) = (self.stored_position(Some(name)), 0);
+            }
+            let awaited = Awaited { position: position.as_deref(), messages: &|| self.awaited_messages() };
+            let poll = provider.next(&awaited).await;
+            failures = if poll.has_failed { failures + 1 } else { 0 };
+            if let Some((name, peers)) = self.ownership(name).filter(|_| failures >= FAILURES_MAX) {
+                self.change(name, PollChange::Release { process: peers.process }).await;
+                self.intake.clock.sleep(RELEASED_FOR).await;
+            }
+            let comes_again = poll.position.is_some();
+            if !self.handle_all(provider, &poll.received, comes_again).await {
+                continue;
+            }
+            let Some(next) = poll.position.map(Arc::<str>::from) else { continue };
+            let is_news = !poll.received.is_empty() && self.stored_position(name).as_ref() != Some(&next);
+            if let Some(name) = name.filter(|_| is_news && self.intake.state().format >= CONVERSATIONS) {
+                self.change(name, PollChange::Advance(Arc::clone(&next))).await;
+            }
+            position = Some(next);
+        }
+    }
+
+    /// `None`: this process asks in any case.
+    fn ownership(&self, name: Option<&'static str>) -> Option<(&'static str, &Peers)> {
+        name.zip(self.peers.as_ref()).filter(|_| self.intake.state().format >= CONVERSATIONS)
+    }
+
+    fn owner(&self, name: &str) -> Option<Uuid> {
+        self.intake.state().polls.get(name)?.owning_process()
+    }
+
+    fn stored_position(&self, name: Option<&str>) -> Option<Arc<str>> {
+        self.intake.state().polls.get(name?)?.position.clone()
+    }
+
+    /// Returns when this process is the owner.
+    async fn take_over(&self, name: &str, peers: &Peers) {
+        let mut backoff = RETRY;
+        while self.owner(name) != Some(peers.process) {
+            self.intake.clock.sleep(LOOK_EVERY + self.ids.jitter(LOOK_EVERY)).await;
+            let from = self.owner(name);
+            if from.is_some_and(|owner| owner == peers.process || (peers.is_running)(owner)) {
+                backoff.reset();
+                continue;
+            }
+            self.change(name, PollChange::Take { process: peers.process, from }).await;
+            if self.owner(name) == from {
+                self.intake.clock.sleep(backoff.next_pause(&*self.ids)).await;
+            }
+        }
+        tracing::info!(provider = name, "this process asks for answers");
+    }
+
+    /// A change that is lost costs requests, no answers.
+    async fn change(&self, name: &str, change: PollChange) {
+        let operation = Operation::ChangePoll { provider: name.into(), change };
+        if let Err(error) = self.intake.commands.submit(Actor::SERVER, None, operation).await {
+            tracing::warn!(provider = name, %error, "cannot record who asks for answers, or how far");
+        }
+    }
+
+    fn awaited_messages(&self) -> Vec<AwaitedMessage> {
+        let state = self.intake.state();
+        let earlier = (state.format < CONVERSATIONS).then(|| Conversations::from_timelines(&state));
+        let awaited = |(_, message): (_, &SentMessage)| {
+            let Delivery::Accepted(receipt) = &message.delivery else { return None };
+            let (channel, sent_at) = (message.channel, message.at);
+            let grant = AnswerGrant::new(&state, message.contact_method, message.asks().to_vec(), sent_at);
+            let token = (channel.spec().reports && message.can_be_answered())
+                .then(|| self.intake.keyring.sign_answer(&grant))?;
+            Some(AwaitedMessage { channel, receipt: Arc::clone(receipt), token, sent_at })
+        };
+        let all = earlier.as_ref().unwrap_or(&state.conversations);
+        all.recent(self.intake.clock.now(), REPORT_TIMEOUT).filter_map(awaited).collect()
+    }
+
+    /// Returns false if one could not be stored that the provider returns again.
+    async fn handle_all(&self, provider: &dyn Polled, all: &[Received], comes_again: bool) -> bool {
+        for received in all {
+            let said = match self.store(received).await {
+                // A text is read again by us; a button is pressed again by somebody who waits.
+                Some(Handled::Decided(AnswerResult { reply: Reply::Repeated, .. }))
+                    if matches!(received, Received::Text { .. }) =>
+                {
+                    None
+                }
+                Some(handled) => self.wording.reply(received, &handled).await,
+                None if comes_again => return false,
+                None => Some(NOT_STORED.to_owned()),
+            };
+            if let Some(said) = said {
+                provider.respond(received, &said).await;
+            }
+        }
+        true
+    }
+
+    async fn store(&self, received: &Received) -> Option<Handled> {
+        let mut backoff = RETRY;
+        for attempt in 0..ATTEMPTS_MAX {
+            match self.intake.receive(received).await {
+                // An attempt that seemed to fail has decided it, and has not replied.
+                Ok(Handled::Decided(result)) if attempt > 0 && result.reply == Reply::Repeated => {
+                    return Some(Handled::Decided(AnswerResult { reply: Reply::Due, ..result }));
+                }
+                Ok(handled) => return Some(handled),
+                Err(error) => tracing::warn!(%error, "an answer could not be stored yet"),
+            }
+            self.intake.clock.sleep(backoff.next_pause(&*self.ids)).await;
+        }
+        None
+    }
+}

@@ -1,0 +1,121 @@
+//! What came of an answer, in the words for its writer: what was done, to which incidents, and what else waits.
+
+use async_trait::async_trait;
+use pd_channels::answers::Received;
+use pd_domain::answer::{AnswerResult, Done, Effect, Listed, Refusal, Reply};
+use pd_domain::id::UserId;
+
+use super::intake::Handled;
+use super::polling::Wording;
+use super::standing;
+use crate::deps::Deps;
+
+pub(super) const INVALID_TOKEN: &str = "This is not a valid answer to a message of this installation.";
+const TESTED: &str = "Thank you: pd can reach you here.";
+
+#[async_trait]
+impl Wording for Deps {
+    async fn reply(&self, to: &Received, handled: &Handled) -> Option<String> {
+        let state = self.answers.state();
+        let (user, effect) = match handled {
+            Handled::Silent | Handled::Decided(AnswerResult { reply: Reply::Withheld, .. }) => return None,
+            Handled::InvalidToken => return Some(format!("Nothing was done. {INVALID_TOKEN}")),
+            Handled::Asked(grant) => {
+                return Some(match grant.owner(&state, self.clock.now()) {
+                    Ok(_) if grant.incidents.is_empty() => TESTED.to_owned(),
+                    Ok(user) => standing::lines(self, user, &grant.incidents.iter().copied().collect())
+                        .await
+                        .join("\n"),
+                    Err(why) => refusal(&why),
+                });
+            }
+            Handled::Decided(result) => (result.user.and_then(|user| state.users.get(&user)), &result.effect),
+        };
+        let (mut lines, shown) = match effect {
+            Effect::Tested => (vec![TESTED.to_owned()], None),
+            Effect::Refused(why @ Refusal::Ambiguous(open)) => (vec![nothing_done(why)], Some(open)),
+            Effect::Refused(why) => (vec![nothing_done(why)], None),
+            Effect::Applied { incidents, done } => (Vec::from_iter(headline(done)), Some(incidents)),
+        };
+        if let (Some(user), Some(shown)) = (user, shown) {
+            lines.extend(standing::lines(self, user, shown).await);
+        }
+        let can_write = matches!(to, Received::Text { .. });
+        lines.extend(user.and_then(|user| waiting(self, user.id, shown, can_write)));
+        Some(lines.join("\n"))
+    }
+}
+
+/// What the lines about the incidents do not show.
+fn headline(done: &[Done]) -> Option<String> {
+    let sentence = |done: &Done| match done {
+        Done::Acknowledged | Done::Resolved | Done::Snoozed => None,
+        Done::Escalated => Some("Escalated."),
+        Done::Joined => Some("You help."),
+        Done::Declined => Some("You declined."),
+        Done::Rated => Some("Rated."),
+        Done::Noted => Some("Note added."),
+    };
+    let sentences: Vec<_> =
+        if done.is_empty() { vec!["Nothing changed."] } else { done.iter().filter_map(sentence).collect() };
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
+
+fn waiting(deps: &Deps, user: UserId, shown: Option<&Listed>, can_write: bool) -> Option<String> {
+    let state = deps.answers.state();
+    let others: Listed =
+        state.waiting_for(user).filter(|it| shown.is_none_or(|shown| !shown.first.contains(it))).collect();
+    let offer = match (&others.first[..], can_write) {
+        ([], _) => return None,
+        (_, false) => String::new(),
+        ([one], true) => format!(" Reply: ack {one}"),
+        (_, true) => " Reply: ack all".to_owned(),
+    };
+    let numbers: Vec<_> = others.first.iter().map(|number| format!("#{number}")).collect();
+    let more = if others.more > 0 { format!(" and {} more", others.more) } else { String::new() };
+    Some(format!("Waiting for you: {}{more}.{offer}", numbers.join(", ")))
+}
+
+pub(super) fn nothing_done(why: &Refusal) -> String {
+    match why {
+        Refusal::Stranger | Refusal::NothingSent | Refusal::Rejected(_) => {
+            format!("Nothing was done: {}", refusal(why))
+        }
+        Refusal::Expired
+        | Refusal::OtherEpoch
+        | Refusal::Removed
+        | Refusal::NotUnderstood
+        | Refusal::NotAbout(_)
+        | Refusal::OnlyInforms
+        | Refusal::Ambiguous(_)
+        | Refusal::NoRight(_) => format!("Nothing was done. {}", refusal(why)),
+    }
+}
+
+pub(super) fn refusal(why: &Refusal) -> String {
+    let text = match why {
+        Refusal::Expired => "The message is too old, or all links were revoked.",
+        Refusal::OtherEpoch => "The message was sent before pd was restored from a backup.",
+        Refusal::Removed => "The contact method that got the message was removed, or its user.",
+        Refusal::Stranger => "no user of pd has the address that you write from.",
+        Refusal::NotUnderstood => {
+            "Reply 4 to acknowledge, 6 to resolve, 8 to escalate, or: snooze 2h, note TEXT"
+        }
+        Refusal::NothingSent => "you got no message about such an incident lately.",
+        Refusal::OnlyInforms => "That message only informs, and cannot be answered.",
+        Refusal::Rejected(reason) => reason,
+        Refusal::NotAbout(number) => return format!("The page was not about #{number}."),
+        Refusal::NoRight(number) => {
+            return format!(
+                "Your role may change only incidents that are assigned to you, and #{number} is not."
+            );
+        }
+        Refusal::Ambiguous(open) => match open.first.first() {
+            Some(number) => {
+                return format!("Which incident? Put its number after your word, as in: ack #{number}");
+            }
+            None => "None of the incidents that you were sent is open.",
+        },
+    };
+    text.to_owned()
+}

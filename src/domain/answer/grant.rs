@@ -1,0 +1,91 @@
+//! What the token of a message permits.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::Refusal;
+use crate::format::CONVERSATIONS;
+use crate::id::{ContactMethodId, IncidentNumber};
+use crate::incidents::state::State;
+use crate::user::User;
+
+/// How long a message can be answered.
+pub const ANSWER_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// No token is shorter.
+pub const TOKEN_CHARS_MIN: usize = 39;
+
+/// To answer about these incidents as the owner of the contact method.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct AnswerGrant {
+    pub contact_method: ContactMethodId,
+    /// In order. Empty: the message was a test, or about a shift.
+    pub incidents: Vec<IncidentNumber>,
+    /// To the second, and later than the revocation of all links before it.
+    pub sent_at: Timestamp,
+    /// `None`: from before format 6. A restore ends it by revoking all links.
+    pub epoch: Option<u32>,
+}
+
+impl AnswerGrant {
+    pub fn new(
+        state: &State,
+        contact_method: ContactMethodId,
+        incidents: Vec<IncidentNumber>,
+        now: Timestamp,
+    ) -> Self {
+        let sent_at = now.max(state.links_revoked_at.plus(Duration::from_secs(1))).whole_second();
+        Self::again(state, contact_method, incidents, sent_at)
+    }
+
+    /// For a message that was sent earlier in this epoch: a revocation since then ends it.
+    pub fn again(
+        state: &State,
+        contact_method: ContactMethodId,
+        incidents: Vec<IncidentNumber>,
+        sent_at: Timestamp,
+    ) -> Self {
+        let epoch = (state.format >= CONVERSATIONS).then(|| state.epoch());
+        Self { contact_method, incidents, sent_at, epoch }
+    }
+
+    /// The user in whose name it acts.
+    ///
+    /// # Errors
+    /// It acts no more.
+    pub fn owner<'a>(&self, state: &'a State, now: Timestamp) -> Result<&'a Arc<User>, Refusal> {
+        if self.epoch.is_some_and(|epoch| epoch != state.epoch()) {
+            return Err(Refusal::OtherEpoch);
+        }
+        if now.since(self.sent_at) >= ANSWER_LIFETIME || state.links_revoked_at.whole_second() >= self.sent_at
+        {
+            return Err(Refusal::Expired);
+        }
+        let owner = state.users.values().find(|user| user.contact_method(self.contact_method).is_some());
+        owner.ok_or(Refusal::Removed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::incidents::tests::world::World;
+
+    #[test]
+    fn a_token_ends_with_time_and_with_a_revocation() {
+        let mut state = World::new().state;
+        let now = Timestamp::from_millis(1_767_225_600_000);
+        let method = state.users.values().flat_map(|user| &user.contact_methods).map(|it| it.id).next();
+        let grant = |state: &State| AnswerGrant::new(state, method.expect("the founder's"), Vec::new(), now);
+        let first = grant(&state);
+        assert!(first.owner(&state, now).is_ok());
+        assert_eq!(first.owner(&state, now.plus(ANSWER_LIFETIME)), Err(Refusal::Expired));
+        // A revocation ends what was sent in the same second before it, and nothing that is sent after it.
+        state.links_revoked_at = now;
+        assert_eq!(first.owner(&state, now), Err(Refusal::Expired));
+        assert!(grant(&state).owner(&state, now).is_ok());
+    }
+}

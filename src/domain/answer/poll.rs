@@ -1,0 +1,91 @@
+//! Which process asks a provider for answers, and how far they were read. From format 6 on.
+//!
+//! One owner spares the provider, and Telegram allows no more. Nothing else depends on it: an answer that two processes
+//! read is decided once.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+/// A new owner keeps the work for this long, unless it gives it up: the others may not know yet that it runs.
+pub const TENURE_MIN: Duration = Duration::from_secs(30);
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Poll {
+    /// `None` also where there is only one process.
+    pub owner: Option<Owner>,
+    /// In the provider's own terms. All answers before it are decided.
+    pub position: Option<Arc<str>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Owner {
+    pub process: Uuid,
+    pub since: Timestamp,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PollChange {
+    /// Does nothing if the owner is another one than `from`: of several that take over, the first wins.
+    Take {
+        process: Uuid,
+        from: Option<Uuid>,
+    },
+    /// The owner cannot reach the provider.
+    Release {
+        process: Uuid,
+    },
+    Advance(Arc<str>),
+}
+
+impl Poll {
+    pub fn owning_process(&self) -> Option<Uuid> {
+        self.owner.map(|owner| owner.process)
+    }
+
+    pub(crate) fn changed(&self, change: &PollChange, now: Timestamp) -> Self {
+        let is_new =
+            self.owner.is_some_and(|owner| owner.since <= now && now.since(owner.since) < TENURE_MIN);
+        match *change {
+            PollChange::Take { process, from } if from == self.owning_process() && !is_new => {
+                Self { owner: Some(Owner { process, since: now }), ..self.clone() }
+            }
+            PollChange::Release { process } if Some(process) == self.owning_process() => {
+                Self { owner: None, ..self.clone() }
+            }
+            PollChange::Take { .. } | PollChange::Release { .. } => self.clone(),
+            PollChange::Advance(ref position) => {
+                Self { position: Some(Arc::clone(position)), ..self.clone() }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_process_takes_over_and_keeps_the_position() {
+        let [a, b, c] = [1, 2, 3].map(Uuid::from_u128);
+        let take = |process, from| PollChange::Take { process, from };
+        let mut poll = Poll::default().changed(&PollChange::Advance("7".into()), Timestamp::EPOCH);
+        for (seconds, change, owner) in [
+            (0, take(a, None), Some(a)),
+            (1, take(b, None), Some(a)),
+            (29, take(b, Some(a)), Some(a)),
+            (30, take(b, Some(a)), Some(b)),
+            (90, take(c, Some(a)), Some(b)),
+            (91, PollChange::Release { process: a }, Some(b)),
+            (92, PollChange::Release { process: b }, None),
+            (92, take(c, None), Some(c)),
+        ] {
+            poll = poll.changed(&change, Timestamp::from_millis(seconds * 1000));
+            assert_eq!((poll.owning_process(), poll.position.as_deref()), (owner, Some("7")), "{seconds}");
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Tells the incidents stage which messages users may have got, from their claim on: an answer can come although the
+//! outcome of its message is never recorded.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::Draft;
+use crate::answer::conversation::{About, Delivery, MessageNote, SentMessage};
+use crate::format::CONVERSATIONS;
+use crate::id::UserId;
+use crate::notify::input::AttemptOutcome;
+use crate::notify::limits::CLAIM_DEADLINE;
+use crate::notify::state::Progress;
+use crate::notify::{Fact, NotificationId};
+use crate::purpose::Purpose;
+use crate::recipient::Recipient;
+use crate::shift_notice::ShiftNoticeKind;
+
+impl Draft {
+    pub(super) fn note_claim(&mut self, ids: &[NotificationId]) {
+        if let Some((user, message)) = self.message(ids) {
+            self.note(user, Vec::new(), Some(message));
+        }
+    }
+
+    /// Call it while the notifications are still claimed.
+    pub(super) fn note_outcome(&mut self, ids: &[NotificationId], outcome: &AttemptOutcome) {
+        let Some((user, message)) = self.message(ids) else { return };
+        let delivery = match outcome {
+            AttemptOutcome::Sent { receipt } => Some(Delivery::Accepted(Arc::clone(receipt))),
+            AttemptOutcome::Unknown { .. } => Some(Delivery::Unconfirmed),
+            AttemptOutcome::NotNeeded { .. }
+            | AttemptOutcome::NotTried { .. }
+            | AttemptOutcome::Retry { .. }
+            | AttemptOutcome::Permanent { .. } => None,
+        };
+        self.note(user, ids.to_vec(), delivery.map(|delivery| SentMessage { delivery, ..message }));
+    }
+
+    fn note(&mut self, user: UserId, ends: Vec<NotificationId>, message: Option<SentMessage>) {
+        let (n, epoch, message) = (self.state.message_notes + 1, self.state.epoch, message.map(Arc::new));
+        self.emit(Fact::MessageNoted(Box::new(MessageNote { n, epoch, user, ends, message })));
+    }
+
+    /// The message of these claimed notifications; `None`: it is not kept.
+    fn message(&self, ids: &[NotificationId]) -> Option<(UserId, SentMessage)> {
+        let id = *ids.first().filter(|_| self.state.format >= CONVERSATIONS)?;
+        let first = self.state.notifications.get(&id).filter(|it| it.contact.channel.has_conversations())?;
+        let Progress::Claimed { deadline, .. } = first.progress else { return None };
+        let (channel, contact_method) = (first.contact.channel, first.contact.id);
+        let page = self.state.pages.get(&id.page())?;
+        let user = Recipient::of(page.recipient, channel, contact_method).user()?;
+        let numbers = |asks: bool| -> BTreeSet<_> {
+            let pages = ids.iter().filter_map(|id| self.state.pages.get(&id.page()));
+            pages.filter(|page| page.purpose.asks() == asks).filter_map(|page| page.number).collect()
+        };
+        let (asks, informs) = (numbers(true), numbers(false));
+        let about = if !asks.is_empty() || !informs.is_empty() {
+            About::Incidents {
+                informs: informs.difference(&asks).copied().collect(),
+                asks: Vec::from_iter(asks),
+            }
+        } else if matches!(page.purpose, Purpose::Shift(notice) if notice.kind != ShiftNoticeKind::Test) {
+            About::Shift
+        } else {
+            About::Test
+        };
+        let (at, delivery) = (deadline.minus(CLAIM_DEADLINE), Delivery::Unconfirmed);
+        Some((user, SentMessage { id: Some(id), channel, contact_method, at, about, delivery }))
+    }
+}
