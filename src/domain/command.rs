@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use super::action::UndoResult;
 use super::answer::poll::PollChange;
-use super::answer::{Answer, AnswerResult};
+use super::answer::{Answer, AnswerResult, Choice, Said};
 use super::desired::Desired;
 use super::event::DedupKey;
 use super::forward::queue::Progress;
@@ -405,6 +405,28 @@ pub enum Operation {
         provider: Arc<str>,
         change: PollChange,
     },
+}
+
+impl Operation {
+    /// What users wrote in it for the readers of an incident.
+    pub fn texts_mut(&mut self) -> Vec<&mut Arc<str>> {
+        match self {
+            Self::AddNote { content, .. } | Self::EditNote { content, .. } => vec![content],
+            Self::AddLink { href, text, .. } => vec![href, text],
+            Self::UpdateStatus { subject, message, .. } => vec![subject, message],
+            Self::RequestResponders { message, .. } => vec![message],
+            Self::CreateIncident(new) => std::iter::once(&mut new.title).chain(&mut new.details).collect(),
+            Self::UpdateIncidents(changes) => {
+                changes.iter_mut().flat_map(|it| it.title.iter_mut().chain(&mut it.resolution)).collect()
+            }
+            Self::Answer { operations, .. } => operations.iter_mut().flat_map(Self::texts_mut).collect(),
+            Self::ReceiveAnswer(answer) => match &mut answer.said {
+                Said::Text(text) | Said::Choice(Choice::Note(text)) => vec![text],
+                Said::Choice(_) => Vec::new(),
+            },
+            _ => Vec::new(),
+        }
+    }
 }
 
 /// Initial contents of an installation.

@@ -2,11 +2,12 @@
 //!
 //! A token has only small letters and digits: programs on its way may change the case, or add punctuation.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use data_encoding::BASE32_NOPAD;
 use pd_base::time::Timestamp;
-use pd_domain::answer::AnswerGrant;
+use pd_domain::answer::{AnswerGrant, TOKEN_CHARS_MIN};
 use pd_domain::id::IncidentNumber;
 use subtle::ConstantTimeEq as _;
 
@@ -14,6 +15,8 @@ use super::{Keyring, Keys, mac};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MAC_BYTES: usize = 16;
+/// So many long words of a text are checked for being tokens; a mail about a full bundle has fewer.
+const CHECKED_MAX: usize = 1_000;
 /// Maximum number of incidents; a bundle has no more.
 pub const INCIDENTS_MAX: usize = 200;
 
@@ -82,6 +85,16 @@ impl Keyring {
         let is_real = keys.retired_at.is_none_or(|retired_at| grant.sent_at <= retired_at.plus(SECOND));
         is_real.then_some(grant)
     }
+
+    /// The text without the tokens in it, so that whoever reads it cannot act in somebody's name.
+    pub fn without_tokens<'a>(&self, text: &'a str) -> Cow<'a, str> {
+        let words =
+            text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| word.len() >= TOKEN_CHARS_MIN);
+        // After `%2F` or `%2B`, in a link inside a link.
+        let candidates = words.take(CHECKED_MAX).flat_map(|word| [word, &word[2..]]);
+        let tokens = candidates.filter(|word| self.read_answer(word).is_some());
+        tokens.fold(Cow::Borrowed(text), |text, token| Cow::Owned(text.replace(token, "REMOVED")))
+    }
 }
 
 fn signature(keys: &Keys, message: &[u8]) -> [u8; MAC_BYTES] {
@@ -146,6 +159,19 @@ mod tests {
         }
         assert_eq!(Keyring::new([8; 32]).read_answer(&token), None);
         assert_eq!(ring.read_answer(""), None);
+    }
+
+    #[test]
+    fn tokens_are_removed_from_texts_and_nothing_else() {
+        let ring = Keyring::new([7; 32]);
+        let (token, foreign) = (
+            ring.sign_answer(&grant("P000001", &[])),
+            Keyring::new([8; 32]).sign_answer(&grant("P000001", &[1])),
+        );
+        let text = |token: &str| {
+            format!("/a/{token}. reply+{}@pd ?url=%2Fa%2F{token}&x {foreign}", token.to_uppercase())
+        };
+        assert_eq!(ring.without_tokens(&text(&token)), text("REMOVED"));
     }
 
     proptest! {

@@ -111,7 +111,7 @@ impl Inbound {
         };
         let error = match token {
             Some(_) => "this is not the reply address of a page".to_owned(),
-            None => format!("no integration has the address {address}"),
+            None => format!("no integration has the address {}", self.deps.keyring.without_tokens(&address)),
         };
         self.intake().look_up(find).await?.ok_or_else(|| RejectReason::invalid(StatusCode::NOT_FOUND, error))
     }
@@ -156,6 +156,11 @@ impl Inbound {
         recipients: &[Recipient],
         replies: &dyn Replies,
     ) -> Result<(), RejectReason> {
+        let without_tokens = |text: &String| self.deps.keyring.without_tokens(text).into_owned();
+        let (subject, to) = (without_tokens(&mail.subject), mail.to.iter().map(without_tokens).collect());
+        // A reply needs its links: they show where a quotation is. Its own words are cleared when they are stored.
+        let reply = Mail { subject, to, ..mail.clone() };
+        let mail = &Mail { text: without_tokens(&mail.text), ..reply.clone() };
         let (mut events, mut targets, mut tokens) = (Vec::new(), Vec::new(), Vec::new());
         let unwanted = mail.unwanted(self.deps.mail_domain.as_deref());
         for recipient in recipients {
@@ -189,7 +194,7 @@ impl Inbound {
             self.intake().accept_all(ORIGIN.via, all).await?;
         }
         for token in tokens {
-            self.answer(mail, token, replies).await?;
+            self.answer(&reply, token, replies).await?;
         }
         Ok(())
     }

@@ -4,6 +4,7 @@ pub(crate) mod latest_state;
 pub(crate) mod mail_relays;
 pub(crate) mod message_previews;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use pd_pipeline::door::RawEvents;
 use pd_pipeline::drill::run::Drills;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{CommandIntake, IngestError, SubmitError};
+use pd_pipeline::keyring::Keyring;
 use pd_pipeline::{drill, stage};
 use pd_store::journal;
 use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
@@ -68,7 +70,10 @@ impl api::Drills for DrillService {
     }
 }
 
-pub(super) struct CommandSubmitter(pub(super) CommandIntake);
+pub(super) struct CommandSubmitter {
+    pub(super) intake: CommandIntake,
+    pub(super) keyring: Arc<Keyring>,
+}
 
 #[async_trait]
 impl api::Commands for CommandSubmitter {
@@ -76,10 +81,15 @@ impl api::Commands for CommandSubmitter {
         &self,
         actor: Actor,
         idempotency_key: Option<Arc<str>>,
-        ask: Operation,
+        mut ask: Operation,
     ) -> Result<CommandResult, api::SubmitError> {
-        let retry_after = || Duration::from_secs(self.0.retry_after());
-        self.0.submit(actor, idempotency_key, ask).await.map_err(|error| match error {
+        for text in ask.texts_mut() {
+            if let Cow::Owned(cleared) = self.keyring.without_tokens(text) {
+                *text = cleared.into();
+            }
+        }
+        let retry_after = || Duration::from_secs(self.intake.retry_after());
+        self.intake.submit(actor, idempotency_key, ask).await.map_err(|error| match error {
             SubmitError::Pending { id } => api::SubmitError::Pending { id },
             SubmitError::Refused(IngestError::Overloaded) => {
                 api::SubmitError::Overloaded { retry_after: retry_after() }

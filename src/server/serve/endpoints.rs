@@ -34,7 +34,10 @@ impl Server {
         let (streams, joins) = pd_api::stream::subscribe_queue();
         let inbound = self.inbound(config, whole.clone())?;
         let doors_for_events = ingest::router(self.events.clone()).merge(inbound.router());
-        let commands: Arc<dyn Commands> = Arc::new(adapters::CommandSubmitter(self.commands.clone()));
+        let commands: Arc<dyn Commands> = Arc::new(adapters::CommandSubmitter {
+            intake: self.commands.clone(),
+            keyring: Arc::clone(&self.data_dir.keyring),
+        });
         let deps = pd_api::deps::Deps {
             incidents: self.incidents.state.clone(),
             notify: self.sources.notify.state.clone(),
