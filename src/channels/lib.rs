@@ -27,6 +27,7 @@ mod providers;
 mod pushover;
 pub mod receivers;
 mod settings;
+mod shared_room;
 mod slack;
 mod summary;
 mod teams;

@@ -13,12 +13,13 @@ use url::form_urlencoded::Serializer;
 
 use super::http_client::causes;
 
-/// A longer answer is cut: it is only read for its status and reason.
+/// A longer answer is cut, unless the client is told otherwise: most are only read for their status and reason.
 const ANSWER_BYTES_MAX: usize = 256 * 1024;
 
 pub(super) struct ProviderClient {
     client: Client,
     timeout: Duration,
+    answer_bytes_max: usize,
     clock: SharedClock,
 }
 
@@ -51,7 +52,17 @@ impl ProviderClient {
             .redirect(redirect::Policy::none())
             .connect_timeout(timeout * 2 / 3)
             .build();
-        Ok(Self { client: client.map_err(|error| error.to_string())?, timeout, clock })
+        Ok(Self {
+            client: client.map_err(|error| error.to_string())?,
+            timeout,
+            answer_bytes_max: ANSWER_BYTES_MAX,
+            clock,
+        })
+    }
+
+    /// For answers that are lists, and of no use if they are cut.
+    pub(super) fn with_answers_up_to(self, answer_bytes_max: usize) -> Self {
+        Self { answer_bytes_max, ..self }
     }
 
     /// To build a request for [`Self::ask`].
@@ -80,7 +91,7 @@ impl ProviderClient {
             let retry_after = response.headers().get(RETRY_AFTER).and_then(seconds).map(Duration::from_secs);
             let (status, headers, mut body) = (response.status(), response.headers().clone(), Vec::new());
             while let Some(chunk) = response.chunk().await?
-                && body.len() < ANSWER_BYTES_MAX
+                && body.len() < self.answer_bytes_max
             {
                 body.extend_from_slice(&chunk);
             }

@@ -18,7 +18,7 @@ fn message(incidents: u64, token: usize) -> Message {
 }
 
 fn labels(message: &Message) -> Vec<String> {
-    let rows = post(message, 42)["reply_markup"]["inline_keyboard"].clone();
+    let rows = shown(message, &Chat::Id(42))["reply_markup"]["inline_keyboard"].clone();
     let buttons = rows.as_array().into_iter().flatten().flat_map(|row| row.as_array().unwrap().clone());
     let check = |button: Value| {
         let data = button["callback_data"].as_str().unwrap();
@@ -32,9 +32,17 @@ fn labels(message: &Message) -> Vec<String> {
 fn buttons_are_for_all_incidents_or_for_each() {
     let all = ["Acknowledge", "Escalate", "Resolve", "Snooze 1 h"];
     assert_eq!(labels(&message(1, 47)), all);
-    assert_eq!(labels(&message(3, 52)), all);
-    let each = labels(&message(50, 100));
-    assert_eq!((each.len(), each[1].as_str()), (INCIDENT_BUTTONS_MAX, "Acknowledge #2"));
+    assert_eq!(labels(&message(3, 55)), all);
+    let mut many = message(50, 56);
+    Arc::make_mut(&mut many.about_mut()[0].incident).status = Status::Acknowledged;
+    let each = labels(&many);
+    assert_eq!((each.len(), each[0].as_str()), (INCIDENT_BUTTONS_MAX, "Acknowledge #2"));
+}
+
+#[test]
+fn the_test_before_a_shift_has_its_button() {
+    let kind = MessageKind::Test { code: None, replaces_shift_test: true };
+    assert_eq!(labels(&Message { kind, ..fixture::message() }), ["It reached me"]);
 }
 
 #[test]
@@ -51,17 +59,17 @@ fn buttons_go_when_they_change_nothing() {
 
 #[test]
 fn a_group_gets_no_way_to_answer() {
-    let body = post(&message(1, 47), -100_123);
+    let body = shown(&message(1, 47), &Chat::Id(-100_123));
     assert_eq!(body["reply_markup"], Value::Null);
     assert!(!body["text"].as_str().unwrap().contains("/a/"), "{body}");
-    assert!(post(&message(1, 47), 42)["text"].as_str().unwrap().contains("/a/"));
+    assert!(shown(&message(1, 47), &Chat::Id(42))["text"].as_str().unwrap().contains("/a/"));
 }
 
 #[test]
 fn a_long_text_fits() {
     let mut message = message(1, 47);
     message.kind = MessageKind::Incidents(vec![fixture::about(7, &"💥".repeat(1000)); 50]);
-    let text = post(&message, 42)["text"].as_str().unwrap().to_owned();
+    let text = shown(&message, &Chat::Id(42))["text"].as_str().unwrap().to_owned();
     assert!(text.len() <= 4_096 && text.contains("49 more"), "{text}");
 }
 
@@ -77,6 +85,7 @@ fn answers_mean() {
         (403, Value::Null, "to change"),
         (500, json!({"ok": false, "description": "Internal Server Error"}), "unknown"),
         (502, Value::Null, "unknown"),
+        (200, Value::Null, "unknown"),
     ] {
         let answer = Answer {
             status: StatusCode::from_u16(status).unwrap(),
@@ -84,43 +93,13 @@ fn answers_mean() {
             headers: HeaderMap::new(),
             body: body.to_string().into_bytes(),
         };
-        let got = match outcome(&answer) {
-            Outcome::Sent { receipt } => {
-                assert_eq!(receipt, "5");
-                "sent".to_owned()
-            }
-            Outcome::Permanent { .. } => "refused".to_owned(),
-            Outcome::Retry { todo: Some(_), .. } => "to change".to_owned(),
-            Outcome::Retry { after, .. } => {
-                format!("after {}", after.unwrap_or_default().as_secs())
-            }
-            Outcome::Unknown { .. } => "unknown".to_owned(),
+        let got = match result(&answer) {
+            Ok(_) | Err(Outcome::Sent { .. }) => "sent".to_owned(),
+            Err(Outcome::Permanent { .. }) => "refused".to_owned(),
+            Err(Outcome::Retry { todo: Some(_), .. }) => "to change".to_owned(),
+            Err(Outcome::Retry { after, .. }) => format!("after {}", after.unwrap_or_default().as_secs()),
+            Err(Outcome::Unknown { .. }) => "unknown".to_owned(),
         };
         assert_eq!(got, expected, "{status} {body}");
     }
-}
-
-#[test]
-fn only_the_owner_of_a_chat_answers() {
-    let pressed = |from: i64, data: &str| {
-        let message = json!({"message_id": 5, "chat": {"id": 42, "type": "private"}});
-        let query = json!({"id": "q1", "from": {"id": from}, "message": message, "data": data});
-        Update::read(&json!({"update_id": 1, "callback_query": query}))
-    };
-    let choice = Received::Choice {
-        id: "telegram:q1".to_owned(),
-        token: "abc".to_owned(),
-        choice: Choice::Acknowledge,
-    };
-    let foreign = Some(Update::Foreign { query: "q1".to_owned() });
-    assert_eq!(pressed(42, "acknowledge abc"), Some(Update::Answered(choice)));
-    assert_eq!(pressed(43, "acknowledge abc"), foreign);
-    assert_eq!(pressed(42, "other"), foreign);
-    let wrote = |chat: i64, text: &str| {
-        let message = json!({"message_id": 6, "from": {"id": 42}, "chat": {"id": chat}, "text": text});
-        Update::read(&json!({"update_id": 2, "message": message}))
-    };
-    assert_eq!(wrote(42, "/start"), Some(Update::Started { chat: 42 }));
-    assert!(matches!(wrote(42, "ack"), Some(Update::Answered(Received::Text { from, .. })) if from == "42"));
-    assert_eq!(wrote(-100, "ack"), None);
 }

@@ -40,7 +40,7 @@ struct Create {
     #[arg(value_name = "TYPE")]
     kind: String,
     /// Address there: an id, a URL or an e-mail address
-    #[arg(allow_negative_numbers = true)]
+    #[arg(allow_hyphen_values = true)]
     address: String,
     #[command(flatten)]
     dry: DryRun,

@@ -1,18 +1,23 @@
 //! Telegram: messages with buttons, who may press them, and what the messages show afterwards.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
+use pd_channels::Transports;
+use pd_channels::answers::{Awaited, Poll, Received};
 use pd_domain::answer::AnswerGrant;
 use pd_domain::channel::Channel;
 use pd_domain::id::IncidentNumber;
+use pd_domain::incident::Status;
 use pd_pipeline::keyring::Keyring;
 use pd_pipeline::notify::transport::{Message, Outcome};
+use serde_json::json;
 
 use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, status, transports};
-use pd_kit::doubles::telegram::{BLOCKED, Failure, GROUP, MOVED, Server, TOKEN};
+use pd_kit::doubles::telegram::{BLOCKED, Failure, GROUP, MOVED, OTHER_TOKEN, Server, TOKEN};
 use pd_kit::rig::Rig;
 use pd_pipeline::notify::fixture;
 
@@ -20,6 +25,30 @@ const ANN: i64 = 5_000_000_042;
 
 fn config(server: &Server, token: &std::path::Path, more: &str) -> String {
     format!("[deliver.telegram]\nurl = \"{}\"\ntoken_file = \"{}\"\n{more}", server.url(), token.display())
+}
+
+fn bot(server: &Server, token: &str) -> Transports {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("token");
+    std::fs::write(&file, token).unwrap();
+    transports(&config(server, &file, ""))
+}
+
+async fn poll(bot: &Transports, position: Option<&str>) -> Poll {
+    bot.polled[0].next(&Awaited { position, messages: &Vec::new }).await
+}
+
+/// A server that pages Ann by this bot, and has sent her the first incident.
+fn paging_ann(server: &Server) -> Rig {
+    let mut rig = Rig::prepare("");
+    let token = rig.secret_file("telegram-token", TOKEN);
+    rig.configure(&config(server, token.as_ref(), ""));
+    rig.control_clock();
+    rig.up();
+    page_by(&rig, "telegram_contact_method", "ann", &ANN.to_string(), None);
+    assert_eq!(rig.trigger("first").status, 202);
+    rig.wait_until("it is sent", SOON, || outcomes(&rig, "telegram", 1).len() == 1);
+    rig
 }
 
 #[tokio::test]
@@ -59,19 +88,14 @@ async fn what_an_answer_means() {
 
 #[tokio::test]
 async fn a_button_names_any_incident() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("token");
-    std::fs::write(&file, TOKEN).unwrap();
     let server = Server::start();
-    let transports = transports(&config(&server, &file, ""));
+    let transports = bot(&server, TOKEN);
     for (n, number) in [1, 12_345, (1 << 38) - 1].into_iter().enumerate() {
-        let contact = "PZZZZZZ".parse().unwrap();
-        let now = Timestamp::from_millis(4_200_000_000_000);
         let grant = AnswerGrant {
-            contact_method: contact,
+            contact_method: "PZZZZZZ".parse().unwrap(),
             incidents: vec![IncidentNumber::new(number)],
-            sent_at: now,
-            epoch: Some(0),
+            sent_at: Timestamp::from_millis(4_200_000_000_000),
+            epoch: Some(100_000),
         };
         let token = Some(Keyring::new([7; 32]).sign_answer(&grant));
         let message = Message { token, ..fixture::message_to(ANN.to_string()) };
@@ -121,4 +145,104 @@ fn a_button_acknowledges() {
     rig.wait_until("all is confirmed", SOON, || server.unconfirmed() == 0);
     assert_eq!(server.messages().len(), 2);
     assert_eq!(rig.output().lines().find(|line| line.contains(TOKEN)), None);
+}
+
+#[test]
+fn a_reply_is_about_its_message() {
+    let server = Server::start();
+    let rig = paging_ann(&server);
+    // The second page is not to wait for others.
+    rig.advance_clock(Duration::from_secs(60));
+    server.advance_clock(Duration::from_secs(62));
+    assert_eq!(rig.trigger("second").status, 202);
+    rig.wait_until("it is sent", SOON, || outcomes(&rig, "telegram", 2).len() == 1);
+    server.reply(ANN, 0, "resolve");
+    rig.wait_until("the bot replies", SOON, || server.messages().len() == 3);
+    assert_eq!([status(&rig, 1), status(&rig, 2)], ["resolved", "triggered"]);
+    let reply = server.messages()[2]["text"].as_str().unwrap().to_owned();
+    assert!(reply.starts_with("#1 ") && reply.contains("Waiting for you: #2"), "{reply}");
+}
+
+#[test]
+fn strangers_keep_no_answer_out() {
+    let server = Server::start();
+    let mut rig = paging_ann(&server);
+    rig.kill9();
+    for stranger in 1..=40 {
+        server.write(stranger, &"💥".repeat(4_096));
+        server.write(41, "/start");
+    }
+    server.write(ANN, "ack");
+    rig.up();
+    rig.wait_until("all is confirmed", SOON, || server.unconfirmed() == 0);
+    assert_eq!(status(&rig, 1), "acknowledged");
+    assert_eq!(server.messages().iter().filter(|it| it["chat"]["id"] != ANN).count(), 3);
+}
+
+#[tokio::test]
+async fn a_poll_that_cannot_be_read_has_failed() {
+    let has_failed = async |body| {
+        let server = Server::start();
+        server.garble_updates(body);
+        poll(&bot(&server, TOKEN), None).await.has_failed
+    };
+    let bodies = [json!("<html>"), json!({"ok": true}), json!({"ok": true, "result": [{}]})];
+    assert_eq!(futures_util::future::join_all(bodies.map(has_failed)).await, [true; 3]);
+}
+
+#[tokio::test]
+async fn another_bot_begins_anew() {
+    let server = Server::start();
+    let (old, new) = (bot(&server, TOKEN), bot(&server, OTHER_TOKEN));
+    let page = fixture::message_to(ANN.to_string());
+    let (_, receipt) = outcome_text(&old.by_channel[&Channel::Telegram].send(&page).await);
+    server.write(ANN, "ack");
+    let first = poll(&old, None).await;
+
+    // The old offset would delete this unread, and the old id would make it a repetition.
+    server.start_queue_anew();
+    server.write(ANN, "resolve");
+    let second = poll(&new, first.position.as_deref()).await;
+    let ([Received::Text { id: old_id, .. }], [Received::Text { id, text, .. }]) =
+        (&first.received[..], &second.received[..])
+    else {
+        panic!("{first:?} {second:?}")
+    };
+    assert!(text == "resolve" && id != old_id, "{second:?}");
+
+    // The number of the old message is that of another one now.
+    new.by_channel[&Channel::Telegram].update(&receipt, &acknowledged(page)).await;
+    assert!(!server.messages()[0]["text"].as_str().unwrap().contains("acknowledged"));
+}
+
+fn acknowledged(mut message: Message) -> Message {
+    Arc::make_mut(&mut message.about_mut()[0].incident).status = Status::Acknowledged;
+    message
+}
+
+#[tokio::test]
+async fn posts_in_topics_and_in_moved_groups_follow_their_incident() {
+    for (address, topic) in
+        [(GROUP.to_string(), None), (format!("{MOVED}/15"), Some(15)), (format!("{MOVED}/1"), None)]
+    {
+        let server = Server::start();
+        let telegram = Arc::clone(&bot(&server, TOKEN).by_channel[&Channel::Telegram]);
+        let message = fixture::message_to(&address);
+        let (word, receipt) = outcome_text(&telegram.send(&message).await);
+        assert_eq!(word, "sent", "{address}: {receipt}");
+        telegram.update(&receipt, &acknowledged(message)).await;
+        let post = server.messages().remove(0);
+        assert_eq!((post["chat"]["id"].as_i64(), post["message_thread_id"].as_i64()), (Some(MOVED), topic));
+        assert!(post["text"].as_str().unwrap().contains("acknowledged"), "{address}: {post}");
+    }
+}
+
+#[test]
+fn a_topic_can_be_named_on_the_command_line() {
+    let server = Server::start();
+    let rig = paging_ann(&server);
+    rig.ok(&["user", "contact", "add", "me", "telegram", "-1001234/14", "--label", "ops"]);
+    rig.ok(&["channel", "create", "ops", "telegram", "-1001234/15"]);
+    rig.ok(&["channel", "test", "ops"]);
+    assert!(server.messages().iter().any(|it| it["message_thread_id"] == 15), "{:?}", server.messages());
 }

@@ -1,9 +1,10 @@
-//! Telegram's Bot API: sends and edits messages, and passes on what people do in their chats, as its documentation says.
+//! Telegram's Bot API: sends and edits messages, and passes on what people do in their chats, as its server does.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use pd_base::clock::{Clock as _, SystemClock};
 use serde_json::{Value, json};
 use tokio::io::BufReader;
 use tokio::net::TcpStream;
@@ -12,13 +13,15 @@ use super::http::{Request, read_request};
 use super::json;
 use super::server::{ServerThread, Shared};
 
-/// The only valid token.
+/// The valid tokens, of two bots. A server has the chats and the updates of one.
+pub const OTHER_TOKEN: &str = "220201543:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw";
 pub const TOKEN: &str = "110201543:AAHdqTcvCH1vGWJxfSeofSAs0K5PALDsaw";
 /// The chat of a user who has blocked the bot.
 pub const BLOCKED: i64 = 403;
 /// A group that has moved to [`MOVED`].
 pub const GROUP: i64 = -4408;
 pub const MOVED: i64 = -1_001_234;
+const FIRST_UPDATE: i64 = 801;
 
 /// What happens to a valid message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -42,6 +45,10 @@ struct Record {
     updates: VecDeque<Value>,
     updates_total: i64,
     failures: VecDeque<Failure>,
+    /// The body of all answers to requests for updates.
+    garbled: Option<Value>,
+    /// Of its clock.
+    ahead: Duration,
 }
 
 pub struct Server {
@@ -103,9 +110,38 @@ impl Server {
 
     /// A user writes to the bot.
     pub fn write(&self, user: i64, text: &str) {
-        self.update(|n| {
-            let chat = json!({"id": user, "type": "private"});
-            ("message", json!({"message_id": 1000 + n, "from": {"id": user}, "chat": chat, "text": text}))
+        let message = self.written(user, text);
+        self.update(|_| ("message", message));
+    }
+
+    /// A user replies to a message.
+    pub fn reply(&self, user: i64, message: usize, text: &str) {
+        let mut reply = self.written(user, text);
+        reply["reply_to_message"] = self.messages()[message].clone();
+        self.update(|_| ("message", reply));
+    }
+
+    fn written(&self, user: i64, text: &str) -> Value {
+        let (id, ahead) = self.record.with(|record| (1000 + record.updates_total, record.ahead));
+        let date = SystemClock::new().now().plus(ahead).as_millis() / 1000;
+        let chat = json!({"id": user, "type": "private"});
+        json!({"message_id": id, "from": {"id": user}, "chat": chat, "date": date, "text": text})
+    }
+
+    pub fn advance_clock(&self, by: Duration) {
+        self.record.with(|record| record.ahead += by);
+    }
+
+    /// From now on, answers requests for updates with 200 and this body, as a proxy may.
+    pub fn garble_updates(&self, body: Value) {
+        self.record.with(|record| record.garbled = Some(body));
+    }
+
+    /// Drops the updates, and numbers the next ones from the start, as for another bot.
+    pub fn start_queue_anew(&self) {
+        self.record.with(|record| {
+            record.updates.clear();
+            record.updates_total = 0;
         });
     }
 
@@ -113,7 +149,9 @@ impl Server {
         self.record.with(|record| {
             record.updates_total += 1;
             let (kind, what) = update(record.updates_total);
-            record.updates.push_back(json!({"update_id": 800 + record.updates_total, kind: what}));
+            record
+                .updates
+                .push_back(json!({"update_id": FIRST_UPDATE + record.updates_total - 1, kind: what}));
         });
     }
 }
@@ -122,8 +160,8 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream, 1).await? {
         let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
-        let method = request.path.strip_prefix(&format!("/bot{TOKEN}/")).map(str::to_owned);
-        let (status, body) = match method.as_deref() {
+        let method = |token| request.path.strip_prefix(&format!("/bot{token}/"));
+        let (status, body) = match method(TOKEN).or(method(OTHER_TOKEN)) {
             None => refusal(401, "Unauthorized"),
             Some("getUpdates") => updates(record, &body).await,
             Some("sendMessage") => {
@@ -146,6 +184,8 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
                 }
             }
             Some("editMessageText") => record.with(|record| edit(record, &body)),
+            Some("getChatMemberCount") if body["chat_id"] == GROUP => moved(),
+            Some("getChatMemberCount") => (200, json!({"ok": true, "result": 2})),
             Some("answerCallbackQuery") => record.with(|record| {
                 let text = body["text"].as_str().unwrap_or_default().to_owned();
                 if text.chars().count() > 200 || !body["callback_query_id"].is_string() {
@@ -165,14 +205,27 @@ fn refusal(status: u16, description: &str) -> (u16, Value) {
     (status, json!({"ok": false, "error_code": status, "description": description}))
 }
 
-/// Waits for updates for a while. An offset confirms those before it.
+/// Only requests that write to a group or ask for its members get this; edits do not.
+fn moved() -> (u16, Value) {
+    let (status, mut body) = refusal(400, "Bad Request: group chat was upgraded to a supergroup chat");
+    body["parameters"] = json!({"migrate_to_chat_id": MOVED});
+    (status, body)
+}
+
+/// Waits for updates for a while. An offset deletes those before it, unless it is far beyond the last one.
 async fn updates(record: &Shared<Record>, body: &Value) -> (u16, Value) {
+    if let Some(body) = record.with(|record| record.garbled.clone()) {
+        return (200, body);
+    }
     let offset = body["offset"].as_i64().unwrap_or(0);
+    let limit = usize::try_from(body["limit"].as_u64().unwrap_or(100).clamp(1, 100)).unwrap();
     let is_old = |update: &Value| update["update_id"].as_i64().is_some_and(|id| id < offset);
     for _ in 0..body["timeout"].as_u64().unwrap_or(0).min(5) * 50 {
-        let updates = record.with(|record| {
-            record.updates.retain(|update| !is_old(update));
-            record.updates.clone()
+        let updates: Vec<_> = record.with(|record| {
+            if offset <= FIRST_UPDATE + record.updates_total + 10 {
+                record.updates.retain(|update| !is_old(update));
+            }
+            record.updates.iter().take(limit).cloned().collect()
         });
         if !updates.is_empty() {
             return (200, json!({"ok": true, "result": updates}));
@@ -192,22 +245,23 @@ fn send(record: &mut Record, request: &Request, body: &Value) -> (u16, Value) {
     match body["chat_id"].as_i64() {
         None | Some(0) => return refusal(400, "Bad Request: chat not found"),
         Some(BLOCKED) => return refusal(403, "Forbidden: bot was blocked by the user"),
-        Some(GROUP) => {
-            let (status, mut body) =
-                refusal(400, "Bad Request: group chat was upgraded to a supergroup chat");
-            body["parameters"] = json!({"migrate_to_chat_id": MOVED});
-            return (status, body);
+        Some(GROUP) => return moved(),
+        Some(_) if body["message_thread_id"] == 1 => {
+            return refusal(400, "Bad Request: message thread not found");
         }
         Some(_) => {}
     }
-    let message = shown(body, record.messages.len() + 1);
+    let message = shown(body, record.messages.len() + 1, &body["message_thread_id"]);
     record.messages.push(message.clone());
     (200, json!({"ok": true, "result": message}))
 }
 
-fn shown(body: &Value, id: usize) -> Value {
+fn shown(body: &Value, id: usize, topic: &Value) -> Value {
     let chat = json!({"id": body["chat_id"], "type": "private"});
-    json!({"message_id": id, "chat": chat, "text": body["text"], "reply_markup": body["reply_markup"]})
+    json!({
+        "message_id": id, "message_thread_id": topic, "chat": chat, "text": body["text"],
+        "reply_markup": body["reply_markup"],
+    })
 }
 
 fn edit(record: &mut Record, body: &Value) -> (u16, Value) {
@@ -218,7 +272,7 @@ fn edit(record: &mut Record, body: &Value) -> (u16, Value) {
     let Some(message) = id.checked_sub(1).and_then(|n| record.messages.get_mut(n)) else {
         return refusal(400, "Bad Request: message to edit not found");
     };
-    let new = shown(body, id);
+    let new = shown(body, id, &message["message_thread_id"]);
     if new["chat"] != message["chat"] {
         return refusal(400, "Bad Request: message to edit not found");
     }

@@ -36,7 +36,7 @@ pub(super) enum Contact {
         #[arg(value_name = "TYPE", value_parser = |text: &str| Channel::named(&text.to_lowercase()))]
         channel: Channel,
         /// Address, number, URL or id
-        #[arg(allow_negative_numbers = true)]
+        #[arg(allow_hyphen_values = true)]
         address: String,
         /// Label, such as Work [default: its type]
         #[arg(long)]

@@ -1,0 +1,174 @@
+//! Addresses in Telegram, and the receipts of the messages that were sent there.
+
+use std::fmt;
+
+use pd_base::address::AddressError;
+use serde_json::{Value, json};
+
+/// The id of a supergroup or a channel is this, less the number in its links.
+const LINKED_CHATS: i64 = -1_000_000_000_000;
+/// Telegram refuses this topic, and posts in it if none is named.
+const GENERAL_TOPIC: i32 = 1;
+/// Remainders by it tell chats and bots apart without naming them.
+const MARKS: i64 = 99_991;
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Chat {
+    /// That of its user, or a negative one for a group or a channel.
+    Id(i64),
+    /// Of a public group or channel, with its `@`.
+    Name(String),
+}
+
+impl Chat {
+    pub(super) fn is_private(&self) -> bool {
+        matches!(self, Self::Id(1..))
+    }
+
+    pub(super) fn json(&self) -> Value {
+        match self {
+            Self::Id(id) => json!(id),
+            Self::Name(name) => json!(name),
+        }
+    }
+
+    fn mark(&self) -> i64 {
+        match self {
+            Self::Id(id) => id.rem_euclid(MARKS),
+            Self::Name(name) => name.bytes().fold(0, |mark, byte| (mark * 256 + i64::from(byte)) % MARKS),
+        }
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Address {
+    pub(super) chat: Chat,
+    pub(super) topic: Option<i32>,
+}
+
+impl Address {
+    /// Reads `CHAT`, `CHAT/TOPIC`, or the link to a topic or to a message in it.
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let text = text.trim();
+        let (chat, topic) = if let Some(path) = text.trim_start_matches("https://").strip_prefix("t.me/c/") {
+            let mut parts = path.split(['/', '?']);
+            let number: i64 = parts.next()?.parse().ok().filter(|number| *number > 0)?;
+            (Chat::Id(LINKED_CHATS.checked_sub(number)?), Some(parts.next()?))
+        } else {
+            let (chat, topic) =
+                text.split_once('/').map_or((text, None), |(chat, topic)| (chat, Some(topic)));
+            let is_name =
+                |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+            if chat.strip_prefix('@').is_some_and(is_name) {
+                (Chat::Name(chat.to_ascii_lowercase()), topic)
+            } else {
+                (Chat::Id(chat.parse().ok().filter(|id| *id != 0)?), topic)
+            }
+        };
+        let Some(topic) = topic else { return Some(Self { chat, topic: None }) };
+        // Answers from a private chat name only the chat.
+        let topic: i32 = topic.parse().ok().filter(|topic| *topic > 0 && !chat.is_private())?;
+        Some(Self { chat, topic: (topic != GENERAL_TOPIC).then_some(topic) })
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.chat {
+            Chat::Id(id) => write!(f, "{id}")?,
+            Chat::Name(name) => f.write_str(name)?,
+        }
+        self.topic.map_or(Ok(()), |topic| write!(f, "/{topic}"))
+    }
+}
+
+/// No names: users would give their own, and a bot cannot write to the name of a person.
+pub(super) fn check_user_address(text: &str) -> Result<String, AddressError> {
+    checked(text, Address::parse(text).filter(|address| matches!(address.chat, Chat::Id(_))))
+}
+
+pub(super) fn check_team_address(text: &str) -> Result<String, AddressError> {
+    checked(text, Address::parse(text))
+}
+
+fn checked(text: &str, address: Option<Address>) -> Result<String, AddressError> {
+    const WHY: &str = "it is not a number, nor a group's topic such as -1001234567890/15";
+    const HINT: &str = "write /start to your bot: it answers with the id";
+    address.map(|it| it.to_string()).ok_or_else(|| AddressError::new(text, "the id of a chat", WHY, HINT))
+}
+
+/// Names a message. Its number alone does not: the same one comes again in other chats, and with another bot.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Receipt {
+    pub(super) message: i64,
+    chat: i64,
+    /// `None`: an earlier release has sent it.
+    bot: Option<i64>,
+}
+
+impl Receipt {
+    pub(super) fn new(message: i64, chat: &Chat, bot: i64) -> Self {
+        Self { message, chat: chat.mark(), bot: Some(bot.rem_euclid(MARKS)) }
+    }
+
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let mut numbers = text.split('/').map(|number| number.parse().ok());
+        Some(Self { message: numbers.next()??, chat: numbers.next()??, bot: numbers.next().flatten() })
+    }
+
+    pub(super) fn is_in(self, chat: &Chat) -> bool {
+        self.chat == chat.mark()
+    }
+
+    pub(super) fn may_be_of(self, bot: i64) -> bool {
+        self.bot.is_none_or(|mark| mark == bot.rem_euclid(MARKS))
+    }
+}
+
+impl fmt::Display for Receipt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.message, self.chat)?;
+        self.bot.map_or(Ok(()), |bot| write!(f, "/{bot}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn chats_and_topics_can_be_named() {
+        for (text, kept) in [
+            (" 42 ", Some("42")),
+            ("-4408", Some("-4408")),
+            ("-1002096584164/15", Some("-1002096584164/15")),
+            ("-1002096584164/1", Some("-1002096584164")),
+            ("https://t.me/c/2096584164/15", Some("-1002096584164/15")),
+            ("t.me/c/2096584164/15/99?single", Some("-1002096584164/15")),
+            ("https://t.me/c/9223372036854775807/15", None),
+            ("42/15", None),
+            ("-4408/0", None),
+            ("-4408/", None),
+            ("0", None),
+            ("@", None),
+            ("ann", None),
+        ] {
+            assert_eq!(check_user_address(text).ok().as_deref(), kept, "{text}");
+            assert_eq!(check_team_address(text).ok().as_deref(), kept, "{text}");
+        }
+        assert_eq!(check_team_address("@Shop_Ops/15").ok().as_deref(), Some("@shop_ops/15"));
+        assert!(check_user_address("@ann").is_err());
+    }
+
+    #[test]
+    fn a_receipt_knows_its_chat_and_its_bot() {
+        let (chat, other) = (Chat::Id(42), Chat::Id(-42));
+        let read = |text: &str| {
+            Receipt::parse(text).map(|it| (it.message, it.is_in(&chat), it.is_in(&other), it.may_be_of(8)))
+        };
+        assert_eq!(read(&Receipt::new(5, &chat, 8).to_string()), Some((5, true, false, true)));
+        assert_eq!(read(&Receipt::new(5, &other, 9).to_string()), Some((5, false, true, false)));
+        assert_eq!(read("5/42"), Some((5, true, false, true)));
+        assert_eq!(read("accepted/42"), None);
+    }
+}
