@@ -9,56 +9,92 @@ use serde_json::{Value, json};
 use url::{Host, Url};
 
 use crate::buttons::buttons_for;
-use crate::content::{Content, IncidentContent};
-use crate::text::cut;
+use crate::content::{Content, IncidentContent, more};
+use crate::text::{cut, cut_bytes};
 
 /// Slack accepts 50 blocks. Each incident has at most five; further ones are listed in one.
 const INCIDENTS_MAX: usize = 8;
 const HEADER_CHARS_MAX: usize = 150;
 const SECTION_CHARS_MAX: usize = 3_000;
-/// Leaves room for the signs around them.
-const DETAILS_CHARS_MAX: usize = 2_800;
+/// Of all blocks as JSON. Slack refuses about 13,200 characters, the frames of the blocks among them, and does not document
+/// how it counts.
+const BLOCKS_BYTES_MAX: usize = 12_000;
+/// Attempts to stay below it: how many bytes an incident has for its details, and again for its links and for its reason.
+/// The first leaves room in a section for the signs around them.
+const ROOMS: [usize; 8] = [2_800, 2_000, 1_400, 1_000, 700, 500, 300, ROOM_MIN];
+const ROOM_MIN: usize = 150;
+/// Of a template's text, and of the list of further incidents.
+const CUSTOM_BYTES_MAX: usize = 6_000;
+const LIST_BYTES_MAX: usize = 1_200;
+/// Of the service, of the place, and of a title in that list.
+const FACT_BYTES_MAX: usize = 200;
+/// An update with a longer `text` is refused.
+const TEXT_BYTES_MAX: usize = 4_000;
 const LINK_CHARS_MAX: usize = 75;
 const ALT_CHARS_MAX: usize = 200;
 
-/// The text and the blocks of a message; without buttons where nobody receives their answers.
+/// The text and the blocks of a message; without buttons where nobody receives their answers. Details give way first, so
+/// that as many incidents as possible have buttons.
 pub(super) fn message(message: &Message, has_buttons: bool) -> Value {
     let content = Content::of(message);
+    let with = |count, room| json!(blocks(message, &content, has_buttons, count, room));
+    let fits = |blocks: &Value| blocks.to_string().len() <= BLOCKS_BYTES_MAX;
+    let mut counts = (1..=content.incidents.len().min(INCIDENTS_MAX)).rev();
+    let count = counts.find(|count| fits(&with(*count, ROOM_MIN))).unwrap_or(1);
+    let blocks = ROOMS.into_iter().map(|room| with(count, room)).find(fits);
+    json!({"text": escape(&content.headline), "blocks": blocks.unwrap_or_else(|| with(count, ROOM_MIN))})
+}
+
+/// For when Slack refuses the blocks. An update removes the old ones.
+pub(super) fn short(message: &Message) -> Value {
+    let content = Content::of(message);
+    let whole = Some(escape(&content.short(SECTION_CHARS_MAX))).filter(|text| text.len() <= TEXT_BYTES_MAX);
+    // No character takes more, escaped or not.
+    let text = whole.unwrap_or_else(|| escape(&content.short(TEXT_BYTES_MAX / "&amp;".len())));
+    json!({"text": text, "blocks": []})
+}
+
+/// The first `count` incidents have blocks of their own.
+fn blocks(message: &Message, content: &Content, has_buttons: bool, count: usize, room: usize) -> Vec<Value> {
+    let token = message.token.as_ref().filter(|_| has_buttons);
+    let shown = message.about().iter().zip(&content.incidents).take(count);
+    let mut blocks = Vec::new();
     if let Some(text) = &content.custom {
-        let shown = message.about().iter().zip(&content.incidents).take(INCIDENTS_MAX);
-        let buttons = shown
-            .map(|(about, shown)| json!({"type": "actions", "elements": buttons(about, shown, has_buttons)}));
-        let blocks: Vec<_> = std::iter::once(section(text)).chain(buttons).collect();
-        return json!({"text": escape(&content.headline), "blocks": blocks});
-    }
-    let mut blocks: Vec<Value> = content.duplicate.into_iter().map(section).collect();
-    if content.incidents.is_empty() {
+        blocks.push(section(&cut_bytes(text, CUSTOM_BYTES_MAX)));
+        blocks.extend(shown.map(|(about, shown)| actions(&buttons(about, shown, has_buttons))));
+    } else if content.incidents.is_empty() {
         blocks.extend([section(&content.headline), section(&content.plain(SECTION_CHARS_MAX))]);
-    }
-    for (about, shown) in message.about().iter().zip(&content.incidents).take(INCIDENTS_MAX) {
-        blocks.extend(incident(about, shown, has_buttons));
-    }
-    let rest: Vec<_> = content.incidents.iter().skip(INCIDENTS_MAX).collect();
-    if !rest.is_empty() {
-        let line = |it: &&IncidentContent| format!("#{} {}{}: {}", it.number, it.kind, it.title, it.service);
-        blocks.push(section(&rest.iter().map(line).collect::<Vec<_>>().join("\n")));
+        let confirm = token.zip(crate::buttons::buttons(message).first());
+        blocks.extend(confirm.map(|(token, it)| actions(&[button(it.choice, it.label, token)])));
+    } else {
+        blocks.extend(content.duplicate.map(section));
+        blocks.extend(shown.flat_map(|(about, shown)| incident(about, shown, has_buttons, room)));
+        blocks.extend(list(content.incidents.get(count..).unwrap_or_default()));
     }
     let is_open = message.about().iter().any(|about| about.incident.status == Status::Triggered);
-    if let Some(token) =
-        message.token.as_ref().filter(|_| has_buttons && is_open && message.about().len() > 1)
-    {
-        let all = button("acknowledge", "Acknowledge all", token);
-        blocks.push(json!({"type": "actions", "elements": [all]}));
+    if let Some(token) = token.filter(|_| is_open && message.about().len() > 1) {
+        blocks.push(actions(&[button("acknowledge", "Acknowledge all", token)]));
     }
-    json!({"text": escape(&content.headline), "blocks": blocks})
+    blocks
 }
 
-/// For when Slack refuses the blocks.
-pub(super) fn short(message: &Message) -> Value {
-    json!({"text": escape(&Content::of(message).short(SECTION_CHARS_MAX))})
+fn list(incidents: &[IncidentContent]) -> Option<Value> {
+    let line = |it: &IncidentContent| {
+        cut_bytes(&format!("#{} {}{}: {}", it.number, it.kind, it.title, it.service), FACT_BYTES_MAX)
+    };
+    let mut used = 0;
+    let fits = |line: &String| {
+        used += line.len() + 1;
+        used <= LIST_BYTES_MAX
+    };
+    let mut lines: Vec<_> = incidents.iter().map(line).take_while(fits).collect();
+    if lines.len() < incidents.len() {
+        lines.push(more(incidents.len() - lines.len()));
+    }
+    (!lines.is_empty()).then(|| section(&lines.join("\n")))
 }
 
-fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool) -> Vec<Value> {
+fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool, room: usize) -> Vec<Value> {
     let sign = match &about.incident.status {
         Status::Triggered => shown.mark,
         Status::Acknowledged => "👀",
@@ -66,12 +102,13 @@ fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool) -
     };
     let title = format!("{sign} #{} {}{}", shown.number, shown.kind, shown.title);
     let severity = if shown.severity.is_empty() { String::new() } else { format!("{}, ", shown.severity) };
-    let mut facts = vec![format!("{}: {severity}{} urgency, {}", shown.service, shown.urgency, shown.status)];
-    facts.extend(Some(shown.place.clone()).filter(|place| !place.is_empty()));
+    let service = cut_bytes(&shown.service, FACT_BYTES_MAX);
+    let mut facts = vec![format!("{service}: {severity}{} urgency, {}", shown.urgency, shown.status)];
+    facts.extend(Some(cut_bytes(&shown.place, FACT_BYTES_MAX)).filter(|place| !place.is_empty()));
     facts.push(format!("Since {}", shown.since));
-    facts.extend(shown.why.clone());
+    facts.extend(shown.why.as_deref().map(|why| cut_bytes(why, room)));
     let mut facts = section(&facts.join("\n"));
-    if let Some(image) = shown.images.iter().find(|image| is_public(&image.url)) {
+    if let Some(image) = shown.images.iter().find(|image| image.url.len() <= room && is_public(&image.url)) {
         // Slack refuses a message if it cannot fetch an image, unless the image stands beside a text.
         let text = cut(&image.text, ALT_CHARS_MAX, "…");
         facts["accessory"] = json!({"type": "image", "image_url": image.url, "alt_text": text});
@@ -80,10 +117,10 @@ fn incident(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool) -
         |text: String| json!({"type": "section", "text": {"type": "mrkdwn", "text": text, "verbatim": true}});
     let header = json!({"type": "header", "text": plain(&cut(&title, HEADER_CHARS_MAX, "…"))});
     let mut blocks = vec![header, facts];
-    let (details, links) = (details(shown), links(shown));
+    let (details, links) = (details(shown, room), links(shown, room));
     blocks.extend((!details.is_empty()).then(|| formatted(format!("```\n{details}\n```"))));
     blocks.extend((!links.is_empty()).then(|| formatted(links)));
-    blocks.push(json!({"type": "actions", "elements": buttons(about, shown, has_buttons)}));
+    blocks.push(actions(&buttons(about, shown, has_buttons)));
     blocks
 }
 
@@ -103,6 +140,10 @@ fn buttons(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool) ->
     buttons
 }
 
+fn actions(buttons: &[Value]) -> Value {
+    json!({"type": "actions", "elements": buttons})
+}
+
 fn button(action: &str, text: &str, token: &str) -> Value {
     json!({"type": "button", "action_id": action, "text": plain(text), "value": token})
 }
@@ -116,40 +157,49 @@ fn plain(text: &str) -> Value {
 }
 
 /// The details without the links, which cannot be followed within a preformatted text.
-fn details(shown: &IncidentContent) -> String {
+fn details(shown: &IncidentContent, room: usize) -> String {
     let is_link = |line: &&str| {
         let listed = |url: &str| shown.links.iter().chain(&shown.images).any(|link| link.url == url);
         matches!(parts(line).as_slice(), [.., Part::Link(url)] if line.ends_with(url) && listed(url))
     };
-    let (mut text, mut left) = (String::new(), DETAILS_CHARS_MAX);
-    for line in shown.details(DETAILS_CHARS_MAX).lines().filter(|line| !is_link(line)) {
-        // Ends no preformatted text.
-        let line = escape(line).replace("```", "``\u{200b}`");
-        let length = line.chars().count() + 1;
-        if length > left {
-            text.push('…');
-            break;
+    let details = shown.details(room);
+    let details = details.lines().filter(|line| !is_link(line)).collect::<Vec<_>>().join("\n");
+    // Escapes take room, too.
+    let mut kept = details.len();
+    loop {
+        let text = escape_formatted(cut_bytes(&details, kept).trim_matches('\n'));
+        if text.len() <= room {
+            return text;
         }
-        left -= length;
-        text.push_str(&line);
-        text.push('\n');
+        kept = kept * room / text.len();
     }
-    text.trim_matches('\n').to_owned()
 }
 
-fn links(shown: &IncidentContent) -> String {
-    let (mut text, mut left) = (String::new(), SECTION_CHARS_MAX);
+fn links(shown: &IncidentContent, room: usize) -> String {
+    let (mut links, mut left) = (Vec::new(), room);
     for link in shown.links.iter().chain(&shown.images) {
-        let name = escape(&cut(&link.text, LINK_CHARS_MAX, "…"));
-        let link = format!("<{}|{name}>", escape(&link.url.replace('|', "%7C")));
-        let length = link.chars().count() + 3;
-        if length <= left {
-            left -= length;
-            text.push_str(if text.is_empty() { "" } else { " · " });
-            text.push_str(&link);
+        let name = escape_formatted(&cut(&link.text, LINK_CHARS_MAX, "…"));
+        let link = format!("<{}|{name}>", escape(&link.url.replace('|', "%7C").replace('`', "%60")));
+        if let Some(rest) = left.checked_sub(link.len() + " · ".len()) {
+            left = rest;
+            links.push(link);
         }
     }
-    text
+    let missing = shown.links.len() + shown.images.len() - links.len();
+    links.extend((missing > 0).then(|| format!("Links without room here: {missing}")));
+    links.join(" · ")
+}
+
+/// As [`escape`], and with no three backticks in a row, which would begin or end a preformatted text.
+fn escape_formatted(text: &str) -> String {
+    let mut escaped = String::new();
+    for c in escape(text).chars() {
+        if c == '`' && escaped.ends_with("``") {
+            escaped.push('\u{200b}');
+        }
+        escaped.push(c);
+    }
+    escaped
 }
 
 /// Whether a URL names a server of the internet. Whether it answers there is only known to Slack.
@@ -158,10 +208,7 @@ fn is_public(url: &str) -> bool {
     let Ok(url) = Url::parse(url) else { return false };
     let Some(Host::Domain(host)) = url.host() else { return false };
     let last = host.trim_end_matches('.').rsplit_once('.').map(|(_, last)| last);
-    url.scheme() == "https"
-        && url.as_str().len() <= SECTION_CHARS_MAX
-        && url.username().is_empty()
-        && last.is_some_and(|last| !INTERNAL.contains(&last))
+    url.scheme() == "https" && url.username().is_empty() && last.is_some_and(|last| !INTERNAL.contains(&last))
 }
 
 /// Replaces the three characters with which Slack's formatted texts begin links, mentions and escapes.

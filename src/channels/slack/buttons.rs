@@ -75,7 +75,8 @@ impl Callbacks for Buttons {
 
     fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse {
         let payload = payload(callback.body).unwrap_or_default();
-        said.iter().filter_map(|said| Reply::new(&payload, said)).for_each(|reply| self.replies.queue(reply));
+        let replies = said.iter().filter_map(|said| Reply::new(&payload, said));
+        replies.chain(Reply::refusal(&payload)).for_each(|reply| self.replies.queue(reply));
         CallbackResponse::default()
     }
 }
@@ -85,8 +86,20 @@ fn payload(body: &[u8]) -> Option<Value> {
     serde_json::from_str(&payload).ok()
 }
 
-/// The choices in a payload. One that opens a link, or belongs to something else than a message, has none.
+/// The choices in a payload that count.
 pub(super) fn pressed(payload: &Value) -> Vec<Received> {
+    if is_direct(payload) { choices(payload) } else { Vec::new() }
+}
+
+/// Whether the button is in a direct message of the app itself, which only its recipient sees. Anywhere else, anybody could
+/// act in the recipient's name.
+fn is_direct(payload: &Value) -> bool {
+    let container = &payload["container"];
+    container["type"] == "message" && container["channel_id"].as_str().is_some_and(|id| id.starts_with('D'))
+}
+
+/// A button that opens a link is none.
+fn choices(payload: &Value) -> Vec<Received> {
     if payload["type"] != "block_actions" {
         return Vec::new();
     }
@@ -107,14 +120,20 @@ pub(super) struct Reply {
 }
 
 impl Reply {
-    /// `None`: the message itself will show what was done, as a line that begins with the incident's number.
+    /// `None`: the message itself will show what was done, which is all that lines with an incident's number say.
     pub(super) fn new(payload: &Value, said: &str) -> Option<Self> {
         let url = payload["response_url"].as_str()?.to_owned();
-        (!said.starts_with('#')).then(|| Self { url, text: escape(said) })
+        said.lines().any(|line| !line.starts_with('#')).then(|| Self { url, text: escape(said) })
+    }
+
+    /// For choices that do not count.
+    pub(super) fn refusal(payload: &Value) -> Option<Self> {
+        const SAID: &str = "Nothing was done. Buttons work only in the direct message that pd has sent.";
+        Self::new(payload, SAID).filter(|_| !is_direct(payload) && !choices(payload).is_empty())
     }
 }
 
-/// Sends replies, once each: they only explain why nothing happened.
+/// Sends replies, once each: they only explain why nothing happened, or what else waits.
 pub(super) struct Replies {
     client: ProviderClient,
     sender: mpsc::Sender<Reply>,
@@ -225,7 +244,8 @@ mod tests {
     fn a_pressed_button_is_a_choice() {
         let payload = |kind: &str, action: &str| {
             json!({
-                "type": kind, "container": {"type": "message", "message_ts": "1503435956.000247"},
+                "type": kind, "container": {"type": "message", "message_ts": "1503435956.000247", "channel_id": "D012AB3CD"},
+                "response_url": "https://hooks.example/1",
                 "actions": [{"action_id": action, "value": "token", "action_ts": "1503435999.000100"}],
             })
         };
@@ -237,5 +257,27 @@ mod tests {
         assert_eq!(pressed(&payload("block_actions", "open")), vec![]);
         assert_eq!(pressed(&payload("view_submission", "acknowledge")), vec![]);
         assert_eq!(pressed(&json!("text")), vec![]);
+
+        assert_eq!(Reply::refusal(&payload("block_actions", "resolve")), None);
+        for (field, value) in
+            [("channel_id", "C012AB3CD"), ("channel_id", "G012AB3CD"), ("type", "message_attachment")]
+        {
+            for (action, is_told) in [("resolve", true), ("open", false)] {
+                let mut shared = payload("block_actions", action);
+                shared["container"][field] = json!(value);
+                assert_eq!(
+                    (pressed(&shared), Reply::refusal(&shared).is_some()),
+                    (vec![], is_told),
+                    "{value}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_reply_says_what_the_message_does_not() {
+        let is_sent = |said| Reply::new(&json!({"response_url": "https://hooks.example/1"}), said).is_some();
+        assert!(!is_sent("#1 disk full: resolved\n#2 load: resolved"));
+        assert!(is_sent("#1 disk full: resolved\nWaiting for you: #2."));
     }
 }

@@ -49,25 +49,31 @@ impl Messenger {
         })?;
         self.clock.sleep(wait).await;
         let conversation = self.conversation(&message.to.address).await?;
-        let complete = |mut body: Value| {
-            body["channel"] = json!(conversation);
-            body["unfurl_links"] = json!(false);
-            body["unfurl_media"] = json!(false);
-            body
+        let place =
+            json!({"channel": conversation, "unfurl_links": false, "unfurl_media": false, "mrkdwn": false});
+        let posted = self.show("chat.postMessage", &place, message).await?;
+        let (Some(conversation), Some(name)) = (posted["channel"].as_str(), posted["ts"].as_str()) else {
+            return Err(Outcome::Unknown { reason: "Slack did not name the message".to_owned() });
         };
-        let whole = complete(blocks::message(message, self.has_buttons));
-        let posted = match self.api.call("chat.postMessage", &whole).await {
-            Err(CallError::Refused { error, .. }) if is_about_content(&error) => {
-                tracing::warn!(%error, "Slack refused a message; sending a short text instead");
-                self.api.call("chat.postMessage", &complete(blocks::short(message))).await?
-            }
-            posted => posted?,
-        };
-        let text = |name: &str| posted[name].as_str().unwrap_or_default();
         let is_update = message.about().iter().any(|it| matches!(it.purpose, Purpose::StatusUpdate { .. }));
         // A status update keeps its text.
         let separator = if is_update { ' ' } else { SEPARATOR };
-        Ok(format!("{}{separator}{}", text("channel"), text("ts")))
+        Ok(format!("{conversation}{separator}{name}"))
+    }
+
+    /// Calls a method with the fields of `place` and the blocks; with a short text if Slack refuses those.
+    async fn show(&self, method: &str, place: &Value, message: &Message) -> Result<Value, CallError> {
+        let placed = |mut body: Value| {
+            place.as_object().into_iter().flatten().for_each(|(name, value)| body[name] = value.clone());
+            body
+        };
+        match self.api.call(method, &placed(blocks::message(message, self.has_buttons))).await {
+            Err(CallError::Refused { error, .. }) if is_about_content(&error) => {
+                tracing::warn!(%error, "Slack refused a message; sending a short text instead");
+                self.api.call(method, &placed(blocks::short(message))).await
+            }
+            shown => shown,
+        }
     }
 
     /// The conversation of the app with a member, which is opened if there is none. A channel is one itself.
@@ -109,10 +115,8 @@ impl Transport for Messenger {
 
     async fn update(&self, receipt: &str, message: &Message) -> Updated {
         let Some((conversation, name)) = receipt.split_once(SEPARATOR) else { return Updated::Finally };
-        let mut body = blocks::message(message, self.has_buttons);
-        body["channel"] = json!(conversation);
-        body["ts"] = json!(name);
-        let Err(error) = self.api.call("chat.update", &body).await else { return Updated::Finally };
+        let place = json!({"channel": conversation, "ts": name});
+        let Err(error) = self.show("chat.update", &place, message).await else { return Updated::Finally };
         match error.into() {
             Outcome::Retry { after, todo: None, .. } => Updated::Later { after },
             Outcome::Unknown { .. } => Updated::Later { after: None },

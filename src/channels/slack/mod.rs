@@ -99,13 +99,13 @@ fn is_channel(id: &str) -> bool {
     id.starts_with(['C', 'G'])
 }
 
+/// Of a link, the last part that is an id. It may have no digit.
 fn id_in(text: &str) -> Option<&str> {
-    let bare = text.trim().trim_matches(['<', '>', '@', '#', '/']);
-    let id = bare.rsplit(['/', '@']).next()?.split(['|', '?', '#']).next()?;
-    let is_id = (9..=24).contains(&id.len())
-        && id.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit())
-        && id.contains(|c: char| c.is_ascii_digit());
-    is_id.then_some(id)
+    let bare = text.trim().trim_matches(['<', '>', '@', '#', '/']).split(['|', '?', '#']).next()?;
+    let is_id = |id: &&str| {
+        (9..=24).contains(&id.len()) && id.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit())
+    };
+    bare.rsplit(['/', '@']).find(is_id)
 }
 
 fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
@@ -144,7 +144,7 @@ mod tests {
             ("", None),
             ("ann", None),
             ("@ann", None),
-            ("ULRICHMEIER", None),
+            ("UBRXVSPLK", Some("UBRXVSPLK")),
             ("ann@example.com", None),
             ("U012", None),
             ("C024BE91L0", None),
@@ -153,5 +153,7 @@ mod tests {
         }
         let refused = check_address("https://acme.slack.com/archives/C024BE91L0").map_err(|error| error.why);
         assert_eq!(refused, Err("it is a conversation, and pages are for one person".to_owned()));
+        let of_message = check_channel("https://acme.slack.com/archives/C024BE91L0/p1503435956000247?cid=x");
+        assert_eq!(of_message.ok().as_deref(), Some("C024BE91L0"));
     }
 }

@@ -126,6 +126,9 @@ impl Socket {
             if message["envelope_id"].is_string() {
                 socket.send(acknowledgement(&message)).await.map_err(|error| error.to_string())?;
             }
+            if let Some(refusal) = Reply::refusal(&message["payload"]) {
+                self.replies.send(refusal).await;
+            }
         }
     }
 }

@@ -2,9 +2,11 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use pd_domain::channel::Channel;
+use pd_domain::incident::Status;
 use pd_pipeline::notify::transport::Outcome;
 use serde_json::{Value, json};
 
@@ -89,6 +91,37 @@ async fn messages_keep_to_slacks_limits() {
     assert!(messages[5]["text"].as_str().unwrap().contains("https://pd.example.com/a/"), "{}", messages[5]);
 }
 
+#[tokio::test]
+async fn six_long_incidents_keep_their_buttons() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::start();
+    let secrets = [("token_file", TOKEN), ("signing_secret_file", SIGNING_SECRET)];
+    let slack =
+        Arc::clone(&transports(&config(&server, folder.path(), &secrets)).by_channel[&Channel::Slack]);
+    let mut message =
+        fixture::message_about((1..=6).map(|n| fixture::about(n, &"disk ".repeat(60))).collect());
+    message.to.address = ANN.to_owned();
+    for about in message.about_mut() {
+        Arc::make_mut(&mut about.incident).details = Some("at <main> & \"friends\"\n".repeat(200).into());
+    }
+    let count = |text: &str| server.messages()[0]["blocks"].to_string().matches(text).count();
+    let (_, receipt) = outcome_text(&slack.send(&message).await);
+    assert_eq!((count("\"Acknowledge\""), count("\"Acknowledge all\""), count("```")), (6, 1, 12));
+
+    for about in message.about_mut() {
+        Arc::make_mut(&mut about.incident).status = Status::Acknowledged;
+        about.explanation = Some("acknowledged by ann ".repeat(100));
+    }
+    slack.update(&receipt, &message).await;
+    assert_eq!((count("\"Acknowledge\""), count("\"Resolve\"")), (0, 6));
+    assert_eq!(server.refused(), Vec::<String>::new());
+
+    // An update that is refused all the same leaves no old state behind.
+    server.refuse_update_once("msg_blocks_too_long");
+    slack.update(&receipt, &message).await;
+    assert_eq!(server.messages()[0]["blocks"], json!([]));
+}
+
 #[test]
 fn a_page_arrives_once() {
     let server = Server::start();
@@ -137,6 +170,11 @@ fn a_button_acknowledges_and_the_message_says_so() {
     let acknowledge = server.pressed(0, "Acknowledge");
     assert_eq!(call_back(&address, &acknowledge, "another secret", now), 403);
     assert_eq!(call_back(&address, &acknowledge, SIGNING_SECRET, Duration::from_secs(600)), 403);
+    // In a channel, anybody could have pressed it.
+    let mut shared = acknowledge.clone();
+    shared["container"]["channel_id"] = json!("C012AB3CD");
+    assert_eq!(call_back(&address, &shared, SIGNING_SECRET, now), 200);
+    rig.wait_until("the reason is told", SOON, || server.replies().len() == 1);
     assert_eq!(status(&rig, 1), "triggered");
 
     // Slack gets its answer once the choice is stored.
@@ -161,8 +199,8 @@ fn a_button_acknowledges_and_the_message_says_so() {
     invalid["actions"][0]["value"] = json!("aaaaaaaa");
     invalid["actions"][0]["action_ts"] = json!("1548426417.999999");
     assert_eq!(call_back(&address, &invalid, SIGNING_SECRET, now), 200);
-    rig.wait_until("the reason is told", SOON, || server.replies().len() == 1);
-    let reply = server.replies().remove(0);
+    rig.wait_until("the reason is told", SOON, || server.replies().len() == 2);
+    let reply = server.replies().remove(1);
     assert_eq!((&reply["response_type"], &reply["replace_original"]), (&json!("ephemeral"), &json!(false)));
     assert_eq!((server.messages().len(), server.refused()), (1, Vec::new()));
     let log = rig.output();

@@ -28,6 +28,8 @@ pub const SIGNING_SECRET: &str = "8f742231b10e8888abcd99yyyzzz85a5";
 pub const DISABLED: &str = "U0000GONE0";
 /// More messages than this in a second and a conversation are refused.
 const BURST: usize = 3;
+/// Of all blocks together. Slack does not document it; its users have measured it.
+const BLOCKS_CHARS_MAX: usize = 13_200;
 
 /// What happens to a valid message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -56,6 +58,7 @@ pub(super) struct Record {
     replies: Vec<Value>,
     refused: Vec<String>,
     failures: VecDeque<Failure>,
+    update_errors: VecDeque<&'static str>,
     /// What the socket is to pass on, and what was confirmed.
     pub(super) outgoing: VecDeque<Value>,
     pub(super) confirmed: Vec<String>,
@@ -89,6 +92,10 @@ impl Server {
     /// Fails like this once, after the failures queued before.
     pub fn fail_once(&self, failure: Failure) {
         self.record.with(|record| record.failures.push_back(failure));
+    }
+
+    pub fn refuse_update_once(&self, error: &'static str) {
+        self.record.with(|record| record.update_errors.push_back(error));
     }
 
     /// All messages as they are shown now.
@@ -259,8 +266,14 @@ impl Record {
             }
             "chat.update" => {
                 check(body)?;
+                if text("text").len() > 4_000 {
+                    return Err("msg_too_long");
+                }
                 let is_it = |it: &&mut Value| it["channel"] == body["channel"] && it["ts"] == body["ts"];
                 let message = self.messages.iter_mut().find(is_it).ok_or("message_not_found")?;
+                if let Some(error) = self.update_errors.pop_front() {
+                    return Err(error);
+                }
                 *message = body.clone();
                 Ok(json!({"channel": body["channel"], "ts": body["ts"]}))
             }
@@ -272,11 +285,14 @@ impl Record {
     }
 }
 
-/// The documented limits of messages.
+/// The limits of messages.
 fn check(message: &Value) -> Result<(), &'static str> {
     let length = |value: &Value| value.as_str().unwrap_or_default().chars().count();
     if !(1..=40_000).contains(&length(&message["text"])) {
         return Err("no_text");
+    }
+    if message["blocks"].to_string().chars().count() > BLOCKS_CHARS_MAX {
+        return Err("msg_blocks_too_long");
     }
     let blocks = message["blocks"].as_array().map_or(&[][..], Vec::as_slice);
     let is_text = |text: &Value, max| (1..=max).contains(&length(&text["text"]));

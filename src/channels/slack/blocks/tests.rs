@@ -6,15 +6,17 @@ use std::sync::Arc;
 use super::*;
 use pd_domain::incident::StoredEvent;
 use pd_pipeline::notify::fixture;
+use pd_pipeline::notify::transport::MessageKind;
 
 fn with_event(mut message: Message, event: &Value) -> Message {
-    let about = &mut message.about_mut()[0];
-    let event = StoredEvent {
-        address: about.incident.alerts[0].latest,
-        accepted_at: about.incident.created_at,
-        body: event.to_string().into(),
-    };
-    about.events.push(event);
+    for about in message.about_mut() {
+        let event = StoredEvent {
+            address: about.incident.alerts[0].latest,
+            accepted_at: about.incident.created_at,
+            body: event.to_string().into(),
+        };
+        about.events.push(event);
+    }
     message
 }
 
@@ -89,7 +91,7 @@ fn a_message_is_never_more_than_slack_accepts() {
         "links": (0..50).map(|n| json!({"href": format!("https://a.example/{n}/{}", "x".repeat(900)), "text": long})).collect::<Vec<_>>(),
         "payload": {"custom_details": {"short": vec!["a & b"; 2_000].join("\n"), "long": lines}},
     });
-    for count in [0, 1, 9, 200] {
+    for count in [0, 1, 6, 9, 200] {
         let about = (1..=count).map(|n| fixture::about(n, &long)).collect();
         let mut page = match count {
             0 => fixture::test_message(None),
@@ -99,7 +101,11 @@ fn a_message_is_never_more_than_slack_accepts() {
         let sent = message(&page, true);
         let blocks = sent["blocks"].as_array().unwrap();
         assert!((1..=50).contains(&blocks.len()), "{count}: {}", blocks.len());
-        assert!(sent["text"].as_str().unwrap().chars().count() <= 4_000, "{count}");
+        assert!(sent["blocks"].to_string().len() <= BLOCKS_BYTES_MAX, "{count}");
+        for text in [&sent["text"], &short(&page)["text"]] {
+            assert!(text.as_str().unwrap().len() <= 4_000, "{count}");
+        }
+        assert_eq!(sent.to_string().contains("more: run `pd list`"), count == 200, "{count}");
         for block in blocks {
             let chars = block["text"]["text"].as_str().unwrap_or_default().chars().count();
             let max = if block["type"] == "header" { 150 } else { 3_000 };
@@ -111,4 +117,34 @@ fn a_message_is_never_more_than_slack_accepts() {
     assert!(
         short(&fixture::message())["text"].as_str().unwrap().ends_with("https://pd.example.com/a/tokenofone")
     );
+}
+
+#[test]
+fn the_longest_template_leaves_room_for_buttons() {
+    let about = (1..=200).map(|n| fixture::about(n, "disk full")).collect();
+    let page = Message { text: Some("💥\"".repeat(10_000).into()), ..fixture::message_about(about) };
+    let blocks = message(&page, true)["blocks"].to_string();
+    assert!(blocks.len() <= BLOCKS_BYTES_MAX && blocks.contains("Acknowledge all"), "{blocks}");
+}
+
+#[test]
+fn backticks_stay_text() {
+    for count in 3..=9 {
+        let ticks = "`".repeat(count);
+        let event = json!({
+            "links": [{"href": "https://wiki.example.com/disk", "text": ticks}],
+            "payload": {"custom_details": {"log": format!("{ticks} *bold*")}},
+        });
+        let sent = message(&with_event(fixture::message(), &event), true).to_string();
+        // Only those around the details.
+        assert_eq!(sent.matches("```").count(), 2, "{sent}");
+        assert!(sent.replace('\u{200b}', "").contains(&format!("log: {ticks} *bold*")), "{sent}");
+    }
+}
+
+#[test]
+fn the_test_before_a_shift_has_its_button() {
+    let kind = MessageKind::Test { code: None, replaces_shift_test: true };
+    let sent = message(&Message { kind, token: Some("tokenofone".to_owned()), ..fixture::message() }, true);
+    assert_eq!(sent["blocks"][2]["elements"], json!([button("acknowledge", "It reached me")]));
 }
