@@ -21,16 +21,20 @@ use super::content::{Content, IncidentContent, more};
 use super::driver::{Addresses, Configured, Connection, Deps, Driver, Setup};
 use super::preview::Preview;
 use super::receivers::{Receivers, Settings};
-use super::text::cut;
+use super::shared_room;
+use super::text::{cut, cut_bytes};
 
-/// Teams accepts about 28 KB, but counts more than the text that is sent.
+/// By [`size`]. Teams accepts 28 KiB, but counts more than is sent, and the workflow has accepted the card by then.
 const CARD_BYTES_MAX: usize = 20_000;
 /// Attempts to stay below it: how many bytes of details the card has.
-const DETAILS_BYTES: [usize; 7] = [8_000, 4_000, 2_000, 1_000, 500, 250, 0];
+const DETAILS_BYTES: [usize; 6] = [8_000, 4_000, 2_000, 1_000, 500, DETAILS_BYTES_MIN];
+const DETAILS_BYTES_MIN: usize = 250;
 /// Teams shows at most six buttons.
 const INCIDENTS_MAX: usize = 6;
 const TITLE_CHARS_MAX: usize = 150;
-const LINE_CHARS_MAX: usize = 1_000;
+const FACT_BYTES_MAX: usize = 1_000;
+/// Ends the URL of a workflow that posts where others read, too. Nothing else in a URL shows that.
+const SHARED: &str = "#shared";
 
 pub(crate) const DRIVER: Driver = Driver {
     channel: Channel::Teams,
@@ -43,14 +47,15 @@ pub(crate) const DRIVER: Driver = Driver {
 fn check_address(text: &str) -> Result<String, AddressError> {
     const HINT: &str = "create a workflow in Teams from `Send webhook alerts to a chat`, and copy its URL";
     let refused = |why| Err(AddressError::new(text, "the URL of a Teams workflow", why, HINT));
-    let plain = address::url(text)?;
+    let (workflow, mark) = text.trim().strip_suffix(SHARED).map_or((text, ""), |workflow| (workflow, SHARED));
+    let plain = address::url(workflow)?;
     let Ok(url) = Url::parse(&plain) else { return refused("it is no URL") };
     let host = url.host_str().unwrap_or_default();
     if host == "outlook.office.com" || host.ends_with(".webhook.office.com") {
         return refused("it belongs to a connector, which Microsoft has retired");
     }
     let is_signed = url.query_pairs().any(|(name, value)| name == "sig" && !value.is_empty());
-    if is_signed { Ok(plain) } else { refused("its end is missing: `sig=` and a signature") }
+    if is_signed { Ok(plain + mark) } else { refused("its end is missing: `sig=` and a signature") }
 }
 
 #[derive(Debug)]
@@ -67,8 +72,17 @@ impl Transport for Teams {
     }
 
     async fn send(&self, message: &Message) -> Outcome {
-        let body = body(message).to_string().into_bytes();
-        self.0.post_explained(&message.to.address, body, |request| request, todo).await
+        let (url, body) = match message.to.address.strip_suffix(SHARED) {
+            Some(url) => (url, body(&shared_room::read_only(message))),
+            None => (message.to.address.as_str(), body(message)),
+        };
+        match self.0.post_explained(url, body.to_string().into_bytes(), |request| request, todo).await {
+            // Whether it posts the card, it does not say.
+            Outcome::Sent { receipt } => Outcome::Sent { receipt: format!("{receipt} by the workflow") },
+            failure @ (Outcome::Retry { .. } | Outcome::Permanent { .. } | Outcome::Unknown { .. }) => {
+                failure
+            }
+        }
     }
 }
 
@@ -88,21 +102,33 @@ fn todo(status: StatusCode) -> Option<&'static str> {
     }
 }
 
-/// With as many details as fit.
+/// With as many incidents as fit, and then as many details.
 fn body(message: &Message) -> Value {
     let content = Content::of(message);
-    let card = |details| {
+    let with = |shown, details| {
         json!({"type": "message", "attachments": [{
             "contentType": "application/vnd.microsoft.card.adaptive",
             "contentUrl": null,
-            "content": card(message, &content, details),
+            "content": card(message, &content, shown, details),
         }]})
     };
-    let fits = |card: &Value| card.to_string().len() <= CARD_BYTES_MAX;
-    DETAILS_BYTES.into_iter().map(card).find(fits).unwrap_or_else(|| card(0))
+    let fits = |body: &Value| size(body) <= CARD_BYTES_MAX;
+    let mut counts = (1..=content.incidents.len().min(INCIDENTS_MAX)).rev();
+    let shown = counts.find(|shown| fits(&with(*shown, DETAILS_BYTES_MIN))).unwrap_or(1);
+    DETAILS_BYTES.into_iter().map(|details| with(shown, details)).find(fits).unwrap_or_else(|| with(shown, 0))
 }
 
-fn card(message: &Message, content: &Content, details_bytes: usize) -> Value {
+/// The most that JSON takes if it is passed on as a text within other JSON, with all but ASCII escaped.
+fn size(body: &Value) -> usize {
+    let escaped = |c: char| match c {
+        '"' | '\\' => 2,
+        _ if c.is_ascii() => 1,
+        _ => c.len_utf16() * r"\\u0000".len(),
+    };
+    body.to_string().chars().map(escaped).sum()
+}
+
+fn card(message: &Message, content: &Content, shown: usize, details_bytes: usize) -> Value {
     let mut body: Vec<Value> = content.duplicate.into_iter().map(|text| line(text, "Default")).collect();
     if content.incidents.is_empty() {
         body.extend([
@@ -110,10 +136,14 @@ fn card(message: &Message, content: &Content, details_bytes: usize) -> Value {
             line(&content.plain(details_bytes.max(1000)), "Default"),
         ]);
     }
-    let shown = content.incidents.len().min(INCIDENTS_MAX);
     let is_custom = content.custom.is_some();
     if is_custom {
-        body = content.plain(details_bytes).lines().map(|text| line(text, "None")).collect();
+        body = content
+            .plain(details_bytes)
+            .lines()
+            .filter(|text| !text.is_empty())
+            .map(|text| line(text, "None"))
+            .collect();
     }
     for (about, incident) in message.about().iter().zip(&content.incidents).take(shown).filter(|_| !is_custom)
     {
@@ -124,7 +154,8 @@ fn card(message: &Message, content: &Content, details_bytes: usize) -> Value {
     }
     let action = |incident: &IncidentContent| {
         let label = incident.answer_label();
-        let title = if shown == 1 { label } else { format!("{label} #{}", incident.number) };
+        let title =
+            if content.incidents.len() == 1 { label } else { format!("{label} #{}", incident.number) };
         json!({"type": "Action.OpenUrl", "title": title, "url": incident.url})
     };
     json!({
@@ -162,7 +193,7 @@ fn section(about: &AboutIncident, incident: &IncidentContent, details_bytes: usi
     ];
     let fact = |(name, value): (&str, &str)| {
         let name = json!({"type": "TextRun", "text": format!("{name}: "), "weight": "Bolder"});
-        block(vec![name, json!({"type": "TextRun", "text": cut(value, LINE_CHARS_MAX, "…")})], "None")
+        block(vec![name, json!({"type": "TextRun", "text": cut_bytes(value, FACT_BYTES_MAX)})], "None")
     };
     let mut section = vec![json!({
         "type": "Container", "style": style, "bleed": true, "items": [block(vec![title], "Default")],
@@ -207,6 +238,7 @@ mod tests {
         for (text, kept) in [
             (new, true),
             (old, true),
+            (&format!("{old}#shared"), true),
             (&new[..new.len() - 6], false),
             (new.split('?').next().unwrap(), false),
             ("https://acme.webhook.office.com/webhookb2/1@2/IncomingWebhook/3/4?sig=x", false),
@@ -261,9 +293,10 @@ mod tests {
                 MessageKind::Incidents((1..=count).map(|n| fixture::about(n, &"💥\"".repeat(500))).collect());
             message.about_mut().iter_mut().for_each(|about| about.events = vec![event.clone(); 3]);
             let body = body(&message);
-            assert!(body.to_string().len() <= CARD_BYTES_MAX, "{count}: {}", body.to_string().len());
+            assert!(size(&body) <= CARD_BYTES_MAX, "{count}: {}", size(&body));
             let text = body.to_string();
-            assert_eq!(text.contains("And 44 more"), count == 50, "{count}");
+            let left_out = count - text.matches("To acknowledge").count() as u64;
+            assert_eq!(text.contains(&format!("And {left_out} more")), left_out > 0, "{count}");
             assert!(text.contains("ü"), "{count}");
         }
     }

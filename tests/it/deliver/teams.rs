@@ -17,7 +17,7 @@ const CONFIG: &str = "[deliver.teams]\nallow = [\"127.0.0.0/8\"]\n";
 #[tokio::test]
 async fn what_an_answer_means() {
     for (failure, expected, part) in [
-        (None, "sent", "202"),
+        (None, "sent", "202 Accepted by the workflow"),
         (Some(Failure::TooMany(7)), "retry", "429"),
         (Some(Failure::SwitchedOff), "permanent", "switched off"),
         (Some(Failure::Forbidden), "permanent", "let anyone trigger the workflow"),
@@ -39,6 +39,29 @@ async fn what_an_answer_means() {
             assert_eq!(after, Some(Duration::from_secs(7)));
         }
     }
+}
+
+#[tokio::test]
+async fn a_card_that_is_accepted_is_small_enough_to_be_posted() {
+    let server = Server::start();
+    let long = "💥\"".repeat(1_000);
+    let mut message = fixture::message_about((1..=6).map(|n| fixture::about(n, &long)).collect());
+    message.to.address = server.url();
+    for about in message.about_mut() {
+        (about.service_name, about.explanation) = (long.as_str().into(), Some(long.clone()));
+    }
+    transports(CONFIG).by_channel[&Channel::Teams].send(&message).await;
+    assert!(server.cards()[0].to_string().contains("more: run `pd list`"));
+}
+
+#[tokio::test]
+async fn a_shared_room_gets_no_link_that_acts() {
+    let server = Server::start();
+    let message = fixture::message_to(server.url() + "#shared");
+    transports(CONFIG).by_channel[&Channel::Teams].send(&message).await;
+    let card = server.cards().remove(0);
+    assert_eq!(card["actions"][0]["url"], message.about()[0].html_url);
+    assert!(!card.to_string().contains("/a/"), "{card}");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::http::{Request, read_request};
 use super::json;
 use super::server::{ServerThread, Shared};
 
-/// The size from which Teams refuses a card.
+/// The size from which Teams refuses a card, after the workflow has accepted it.
 const BYTES_MAX: usize = 28 * 1024;
 
 /// What happens to a valid card.
@@ -70,7 +70,7 @@ impl Server {
         self.record.with(|record| record.failures.push_back(failure));
     }
 
-    /// The cards that were accepted.
+    /// The cards that were posted.
     pub fn cards(&self) -> Vec<Value> {
         self.record.with(|record| record.cards.clone())
     }
@@ -83,7 +83,7 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
         let failure = record.with(|record| {
             let failure = record.failures.pop_front();
             if matches!(failure, None | Some(Failure::PostedAndFailed | Failure::PostedAndReset)) {
-                record.cards.extend(card.clone().ok());
+                record.cards.extend(card.clone().ok().filter(fits));
             }
             failure
         });
@@ -106,13 +106,15 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
     Ok(())
 }
 
+/// Teams has counted a card of 24,453 bytes as 28,897.
+fn fits(card: &Value) -> bool {
+    card.to_string().len() * 28_897 / 24_453 <= BYTES_MAX
+}
+
 /// The card of a request, or the status and the code of the error.
 fn card(request: &Request) -> Result<Value, (u16, &'static str)> {
     if request.method != "POST" || !request.path.contains("sig=Ab-c_9") {
         return Err((401, "AuthorizationFailed"));
-    }
-    if request.body.len() > BYTES_MAX {
-        return Err((413, "RequestEntityTooLarge"));
     }
     let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
     let attachment = &body["attachments"][0];
