@@ -3,6 +3,7 @@
 import sys
 import tempfile
 
+import chats
 import clients
 import senders
 from rig import Rig
@@ -11,6 +12,7 @@ RUNS = {
     "postfix": senders.postfix,
     "alertmanager": senders.alertmanager,
     "zabbix": senders.zabbix,
+    "slack-sdk": chats.slack,
     "pagerduty": clients.python_pagerduty,
     "go-pagerduty": lambda rig: rig.program(f"{clients.GO} pagerduty"),
     "pdjs": lambda rig: rig.program(f"node {clients.PDJS}"),
