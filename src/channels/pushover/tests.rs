@@ -1,0 +1,110 @@
+//! What Pushover is sent, and what its answers mean.
+#![expect(clippy::unwrap_used, reason = "a test")]
+
+use serde_json::json;
+
+use super::*;
+use pd_domain::purpose::Purpose;
+use pd_pipeline::notify::fixture;
+
+fn sent(message: &Message) -> BTreeMap<&'static str, String> {
+    let settings = Settings {
+        token_file: PathBuf::new(),
+        url: Url::parse("https://api.pushover.net").unwrap(),
+        sound: Some("siren".to_owned()),
+        retry: Duration::from_secs(30),
+        expire: Duration::from_secs(1500),
+        timeout: Duration::from_secs(10),
+    };
+    fields(message, &settings).into_iter().collect()
+}
+
+#[test]
+fn only_a_page_that_nobody_has_answered_rings() {
+    let mut message = fixture::message();
+    let page = sent(&message);
+    let get = |name: &str| page.get(name).map(String::as_str);
+    assert_eq!((get("priority"), get("retry"), get("expire")), (Some("2"), Some("30"), Some("1500")));
+    assert_eq!((get("tags"), get("sound")), (Some(message.about()[0].id.as_str()), Some("siren")));
+    assert_eq!(get("title"), Some("[#7] disk full on db1"));
+    assert_eq!(get("url"), Some("https://pd.example.com/a/tokenofall"));
+
+    message.about_mut()[0].purpose = Purpose::Reminder;
+    let reminder = sent(&message);
+    assert_eq!((reminder["priority"].as_str(), reminder.get("tags")), ("1", None));
+    Arc::make_mut(&mut message.about_mut()[0].incident).urgency = Urgency::Low;
+    let low = sent(&message);
+    assert_eq!((low["priority"].as_str(), low.get("sound")), ("0", None));
+}
+
+#[test]
+fn a_long_message_fits() {
+    let mut message = fixture::message();
+    message.kind = MessageKind::Incidents(vec![fixture::about(7, &"💥".repeat(1000)); 50]);
+    message.token = Some("x".repeat(600));
+    let sent = sent(&message);
+    assert!(sent["title"].chars().count() <= 250 && sent["message"].chars().count() <= 1024);
+    assert_eq!(sent["url"], "https://pd.example.com/a/tokenofone");
+}
+
+#[test]
+fn answers_mean() {
+    let receipt = "r".repeat(KEY_CHARS);
+    for (status, body, remaining, expected) in [
+        (200, json!({"status": 1, "request": "a-b", "receipt": receipt}), "9", receipt.as_str()),
+        (200, json!({"status": 1, "request": "a-b"}), "9", "a-b"),
+        (
+            400,
+            json!({"status": 0, "user": "invalid", "errors": ["user identifier is invalid"]}),
+            "9",
+            "refused",
+        ),
+        (
+            400,
+            json!({"status": 0, "token": "invalid", "errors": ["application token is invalid"]}),
+            "9",
+            "to change",
+        ),
+        (
+            429,
+            json!({"status": 0, "errors": ["application reached monthly message limit"]}),
+            "0",
+            "to change",
+        ),
+        (429, json!({"status": 0}), "9", "later"),
+        (403, Value::Null, "9", "to change"),
+        (503, Value::Null, "9", "later"),
+        (500, Value::Null, "9", "unknown"),
+        (200, Value::Null, "9", "unknown"),
+    ] {
+        let mut headers = HeaderMap::new();
+        headers.insert("x-limit-app-remaining", remaining.parse().unwrap());
+        headers.insert("x-limit-app-reset", "1000".parse().unwrap());
+        let answer = Answer {
+            status: StatusCode::from_u16(status).unwrap(),
+            retry_after: None,
+            headers,
+            body: body.to_string().into_bytes(),
+        };
+        let got = match outcome(&answer, Timestamp::from_millis(900_000)) {
+            Outcome::Sent { receipt } => receipt,
+            Outcome::Permanent { .. } => "refused".to_owned(),
+            Outcome::Retry { after, todo, .. } => {
+                let quota = status == 429 && remaining == "0";
+                assert_eq!(after == Some(Duration::from_secs(100)), quota, "{status} {body}");
+                if todo.is_some() { "to change" } else { "later" }.to_owned()
+            }
+            Outcome::Unknown { .. } => "unknown".to_owned(),
+        };
+        assert_eq!(got, expected, "{status} {body}");
+    }
+}
+
+#[test]
+fn keys_are_checked() {
+    let key = "uQiRzpo4DXghDmr9QzzfQu27cmVRsG";
+    assert_eq!(check_address(&format!(" {key} ")).ok().as_deref(), Some(key));
+    for wrong in ["", "ann@example.com", &key[1..], "uQiRzpo4DXghDmr9QzzfQu27cmVR-G"] {
+        assert!(check_address(wrong).is_err(), "{wrong}");
+    }
+}
