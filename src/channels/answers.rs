@@ -9,6 +9,10 @@ use http::HeaderMap;
 use pd_base::time::Timestamp;
 use pd_domain::answer::Choice;
 use pd_domain::channel::Channel;
+use pd_domain::id::UserId;
+
+/// The query with which the button of an app posts to the page of a message. It gets a status, and no page.
+pub const APP_QUERY: &str = "app";
 
 /// A request of a provider.
 #[derive(Clone, Copy, Debug)]
@@ -161,6 +165,8 @@ pub enum Silence {
     Message(Arc<str>),
     /// All about the incident with this `Q` id: one of them has no receipt, because its outcome is unknown.
     Incident(String),
+    /// All tests of this user, for the same reason.
+    Tests(UserId),
 }
 
 /// A provider whose messages ring until somebody confirms or cancels them.

@@ -21,7 +21,7 @@ const DECLINE: Button = Button { label: "Decline", choice: "decline" };
 
 /// The buttons of a message, the most likely first.
 pub(super) fn buttons(message: &Message) -> &'static [Button] {
-    if message.is_shift_test() {
+    if message.is_test() {
         return &[CONFIRM];
     }
     message.about().first().map_or(&[], |about| buttons_for(about.purpose))

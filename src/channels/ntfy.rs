@@ -236,7 +236,7 @@ fn content(message: &Message) -> Content {
 
 /// What the reader can do: the likeliest choices, and the page with all of them.
 fn actions(message: &Message) -> Vec<Action> {
-    let has_choices = !message.about().is_empty() || message.is_shift_test();
+    let has_choices = !message.about().is_empty() || message.is_test();
     let Some(url) = message.answer_url().filter(|_| has_choices) else { return Vec::new() };
     let choice = |button: &Button| Action {
         action: "http",
@@ -327,7 +327,7 @@ mod tests {
         let text = page["message"].as_str().unwrap();
         assert!(text.starts_with("Shop: ") && text.ends_with(": pd ack 7"), "{text}");
 
-        assert_eq!(sent(&fixture::test_message(None))["actions"], Value::Null);
+        assert_eq!(sent(&fixture::test_message(None))["actions"][0]["label"], "It reached me");
     }
 
     #[test]

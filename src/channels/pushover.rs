@@ -1,5 +1,5 @@
-//! The Pushover channel: push notifications. Pages of high urgency ring again and again until somebody confirms one on a
-//! phone, or until they are cancelled.
+//! The Pushover channel: push notifications. Pages of high urgency and tests ring again and again until somebody confirms
+//! one on a phone, or until they are cancelled.
 //!
 //! Pushover permits two requests at a time, and blocks senders that repeat what it has refused.
 
@@ -16,9 +16,10 @@ use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::answer::Choice;
 use pd_domain::channel::Channel;
-use pd_domain::incident::Status;
+use pd_domain::id::UserId;
+use pd_domain::incident::{Incident, Status};
 use pd_domain::user::Urgency;
-use pd_pipeline::notify::transport::{AboutIncident, Message, MessageKind, Outcome, Transport};
+use pd_pipeline::notify::transport::{AboutIncident, Message, Outcome, Transport};
 use reqwest::StatusCode;
 use reqwest::header::HeaderMap;
 use serde_json::Value;
@@ -32,9 +33,12 @@ use super::poll_pause::PollPause;
 use super::preview::Preview;
 use super::provider_client::{Answer, ProviderClient, read_secret};
 use super::providers::Provider;
+use super::summary::confirm_url;
 
 /// Of keys and receipts.
 const KEY_CHARS: usize = 30;
+/// Of the recipients of one message.
+const KEYS_MAX: usize = 50;
 /// Pushover accepts 1,024 characters; no text has more of them than bytes.
 const TEXT_BYTES_MAX: usize = 1024;
 const URL_CHARS_MAX: usize = 512;
@@ -51,6 +55,8 @@ const RECEIPT_READ: Duration = Duration::from_secs(60);
 const IDLE_MAX: Duration = Duration::from_secs(60);
 const WRONG_TOKEN: &str =
     "write the API token of your application at pushover.net into `token_file` of [deliver.pushover]";
+const NO_DEVICE: &str =
+    "Pushover has no active device for this key: log in to its app, and enable the device";
 const QUOTA: &str = "all messages of this month are used up: buy more at pushover.net";
 
 pub(crate) const DRIVER: Driver = Driver {
@@ -102,17 +108,17 @@ impl Settings {
     }
 }
 
-/// The key of a user or a group.
+/// The key of a user or a group, or those of several users with commas.
 fn check_address(text: &str) -> Result<String, AddressError> {
-    let key = text.trim();
-    if is_key(key) {
-        return Ok(key.to_owned());
+    let keys: Vec<_> = text.split(',').map(str::trim).collect();
+    if keys.len() <= KEYS_MAX && keys.iter().all(|key| is_key(key)) {
+        return Ok(keys.join(","));
     }
     Err(AddressError::new(
         text,
         "a Pushover key",
         "it does not have 30 letters and digits",
-        "copy the user key that pushover.net shows, or the key of a group",
+        "copy the user key that pushover.net shows, the key of a group, or up to 50 user keys with commas",
     ))
 }
 
@@ -225,32 +231,48 @@ fn fields(message: &Message, settings: &Settings) -> Vec<(&'static str, String)>
     if let Some(url) = answer_url(message) {
         fields.extend([("url", url), ("url_title", "Answer".to_owned())]);
     }
-    let is_high = |about: &AboutIncident| about.incident.urgency == Urgency::High;
-    // What somebody works on already would be cancelled at once.
-    let rings = |about: &AboutIncident| {
-        is_high(about) && about.purpose.escalates() && about.incident.status == Status::Triggered
-    };
-    let priority = if message.about().iter().any(rings) {
-        let tags: Vec<_> = message.about().iter().take(TAGS_MAX).map(|about| about.id.as_str()).collect();
+    let tags = ringing_tags(message);
+    let priority = if tags.is_empty() {
+        i32::from(message.is_loud())
+    } else {
         fields.extend([
             ("retry", settings.retry.as_secs().to_string()),
             ("expire", settings.expire.as_secs().to_string()),
             ("tags", tags.join(",")),
         ]);
         2
-    } else {
-        // A test message shows whether it gets through quiet hours.
-        i32::from(message.is_loud() || matches!(message.kind, MessageKind::Test { .. }))
     };
     fields.push(("priority", priority.to_string()));
     fields.extend(settings.sound.clone().filter(|_| priority > 0).map(|sound| ("sound", sound)));
     fields
 }
 
+/// The tags by which a message is cancelled if it has no receipt. Empty: it does not ring until it is confirmed.
+fn ringing_tags(message: &Message) -> Vec<String> {
+    // What somebody works on already would be cancelled at once.
+    let rings = |about: &AboutIncident| {
+        let Incident { urgency, status, .. } = &*about.incident;
+        *urgency == Urgency::High && about.purpose.escalates() && *status == Status::Triggered
+    };
+    if message.about().iter().any(rings) {
+        return message.about().iter().take(TAGS_MAX).map(|about| about.id.clone()).collect();
+    }
+    let tested = message.to.recipient.user().filter(|_| message.is_test() && message.is_loud());
+    Vec::from_iter(tested.map(test_tag))
+}
+
+fn test_tag(user: UserId) -> String {
+    format!("test{user}")
+}
+
 /// The page on which the recipient can answer about all incidents, or at least about the first.
 fn answer_url(message: &Message) -> Option<String> {
-    let first = message.about().first()?.answer_url.clone();
-    message.answer_url().into_iter().chain(first).find(|url| url.chars().count() <= URL_CHARS_MAX)
+    let Some(first) = message.about().first() else { return confirm_url(message) };
+    message
+        .answer_url()
+        .into_iter()
+        .chain(first.answer_url.clone())
+        .find(|url| url.chars().count() <= URL_CHARS_MAX)
 }
 
 /// What an answer means for the request. Only a user key or a text that is refused is not Pushover's or the
@@ -261,6 +283,10 @@ fn outcome(answer: &Answer, now: Timestamp) -> Outcome {
     let reason = if errors.is_empty() { status.to_string() } else { errors.join("; ") };
     let unavailable = |after, todo| Outcome::Retry { reason: reason.clone(), after, todo };
     match status {
+        // Pushover calls it a success.
+        _ if json["info"].as_str().is_some_and(|info| info.contains("no active devices")) => {
+            Outcome::Permanent { reason: NO_DEVICE.to_owned() }
+        }
         _ if status.is_success() && json["status"] == 1 => {
             let receipt = json["receipt"].as_str().or(json["request"].as_str()).unwrap_or("accepted");
             Outcome::Sent { receipt: receipt.to_owned() }
@@ -369,6 +395,7 @@ impl Rings for Pushover {
             Silence::Message(receipt) if !is_key(receipt) => return true,
             Silence::Message(receipt) => format!("receipts/{receipt}/cancel"),
             Silence::Incident(id) => format!("receipts/cancel_by_tag/{id}"),
+            Silence::Tests(user) => format!("receipts/cancel_by_tag/{}", test_tag(*user)),
         };
         let _one = self.others.lock().await;
         let _turn = self.turns.acquire().await;
@@ -384,4 +411,4 @@ impl Rings for Pushover {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

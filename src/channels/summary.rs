@@ -11,8 +11,7 @@ use super::text::cut;
 
 /// Where the reader confirms that a test has arrived.
 pub(super) fn confirm_url(message: &Message) -> Option<String> {
-    let has_code = matches!(message.kind, MessageKind::Test { code: Some(_), .. });
-    message.answer_url().filter(|_| has_code || message.is_shift_test())
+    message.answer_url().filter(|_| message.is_test())
 }
 
 /// The subject with that link, for channels that have only one line.

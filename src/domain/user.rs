@@ -124,9 +124,17 @@ pub struct ContactHealth {
     /// Whether its owner has not yet shown that messages arrive there, by a code or an answer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unverified: bool,
+    /// When its owner last answered a test that was sent there. From format 6 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test_answered_at: Option<Timestamp>,
 }
 
 impl ContactHealth {
+    /// Whether a test that was sent there at this time has been answered.
+    pub fn has_answered_test(&self, sent_at: Timestamp) -> bool {
+        self.test_answered_at.is_some_and(|at| at >= sent_at)
+    }
+
     /// Of a new address, in the format of a state.
     pub(crate) fn of_new(channel: Channel, format: u16) -> Self {
         Self { unverified: format >= CONTACT_HEALTH_FORMAT && channel.spec().needs_code, ..Self::default() }

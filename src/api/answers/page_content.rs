@@ -6,12 +6,12 @@ use askama::Template;
 use bytes::Bytes;
 use pd_base::details::{Details, Part};
 use pd_domain::answer::{AnswerGrant, may_answer, may_defer, next_level};
-use pd_domain::format::MOVING_IN;
+use pd_domain::format::{CONVERSATIONS, MOVING_IN};
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{Incident, LogEntry, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::responder::{Reply, Responder};
-use pd_domain::user::{Urgency, User};
+use pd_domain::user::{ContactHealth, Urgency, User};
 use pd_pipeline::keyring::answers::INCIDENTS_MAX;
 
 use super::standing::{self, Reader};
@@ -161,7 +161,12 @@ pub(super) async fn render(
 fn test_page(state: &State, answerer: &Answerer) -> Notice {
     let user = state.users.get(&answerer.user.id);
     let method = user.and_then(|user| user.contact_method(answerer.grant.contact_method));
-    if method.is_some_and(|method| method.health.unverified)
+    // Earlier formats do not record the answer to a user's test.
+    let is_open = |health: &ContactHealth| {
+        health.unverified
+            || (state.format >= CONVERSATIONS && !health.has_answered_test(answerer.grant.sent_at))
+    };
+    if method.is_some_and(|method| is_open(&method.health))
         || state.unanswered_test(answerer.user.id).is_some()
     {
         let button = Some(("It reached me", vec![("choice", "acknowledge".to_owned())]));

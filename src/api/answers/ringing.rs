@@ -1,8 +1,7 @@
 //! Messages that ring until somebody confirms them: a confirmation is awaited while they are needed, and they are stopped as
 //! soon as they are not, wherever somebody answered.
 //!
-//! The incidents' timelines say what was sent, so this continues after a restart. Each process does it: cancelling twice is
-//! harmless.
+//! The state says what was sent, so this continues after a restart. Each process does it: cancelling twice is harmless.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,9 +12,11 @@ use pd_base::clock::within;
 use pd_base::time::Timestamp;
 use pd_channels::answers::{RingingMessage, Rings, Silence};
 use pd_domain::answer::AnswerGrant;
+use pd_domain::answer::conversation::{About, Conversations, Delivery, SentMessage};
 use pd_domain::channel::Channel;
-use pd_domain::id::{ContactMethodId, IncidentNumber, LongId, UserId};
-use pd_domain::incident::{Agent, Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
+use pd_domain::format::CONVERSATIONS;
+use pd_domain::id::{LongId, UserId};
+use pd_domain::incident::{Agent, Incident, LogEntry, LogEntryKind, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::notify::limits::CLOCK_SKEW_MAX;
 
@@ -30,50 +31,52 @@ const SILENCED_MAX: usize = 20;
 /// Pauses after the provider has not confirmed.
 const RETRY_MIN: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(60);
+/// So long after its claim, a message has reached its provider or never will.
+const SENDING_MAX: Duration = Duration::from_secs(45);
 
-/// A message in the timelines.
-#[derive(Clone, PartialEq, Eq, Debug)]
-struct SentMessage {
-    contact_method: ContactMethodId,
-    sent_at: Timestamp,
-    /// In order.
-    incidents: Vec<IncidentNumber>,
-    /// Whether one of its incidents still needs the recipient.
-    is_needed: bool,
+/// The messages of a channel that may ring.
+#[derive(PartialEq, Eq, Debug, Default)]
+struct Ringing {
+    /// Those whose confirmation is awaited, by receipt.
+    needed: BTreeMap<Arc<str>, AnswerGrant>,
+    /// What is to stop, and when the provider has got all of it at the latest. What it gets after a cancellation rings.
+    vain: BTreeMap<Silence, Timestamp>,
 }
 
 /// Follows the messages of a provider, for ever.
 pub async fn follow(deps: &Deps, provider: &dyn Rings) {
     let mut incidents = deps.incidents.clone();
-    let mut silenced: BTreeSet<Silence> = BTreeSet::new();
+    let mut silenced_at: BTreeMap<Silence, Timestamp> = BTreeMap::new();
     let (mut retry_at, mut backoff) = (Duration::ZERO, Backoff::new(RETRY_MIN, RETRY_MAX));
     loop {
-        let state = Arc::clone(&incidents.borrow_and_update());
-        let since = deps.clock.now().minus(provider.duration() + CLOCK_SKEW_MAX);
-        let sent = sent_messages(&state, provider.channel(), since);
-        let (needed, vain): (BTreeMap<_, _>, BTreeMap<_, _>) =
-            sent.into_iter().partition(|(_, message)| message.is_needed);
-        let idle = needed.is_empty();
-        let ringing = needed.into_iter().filter_map(|it| ringing(deps, &state, it));
-        provider.watch(ringing.collect());
+        let (state, now) = (Arc::clone(&incidents.borrow_and_update()), deps.clock.now());
+        let time = provider.duration() + SENDING_MAX + CLOCK_SKEW_MAX;
+        let Ringing { needed, vain } = ringing(&state, provider.channel(), now, time);
         drop(state);
+        let is_awaiting = !needed.is_empty();
+        let signed = |(receipt, grant)| RingingMessage { receipt, token: deps.keyring.sign_answer(&grant) };
+        provider.watch(needed.into_iter().map(signed).collect());
 
-        silenced.retain(|what| vain.contains_key(what));
+        silenced_at.retain(|what, _| vain.contains_key(what));
         if deps.clock.monotonic() >= retry_at {
-            let loud: Vec<_> = vain.keys().filter(|what| !silenced.contains(what)).cloned().collect();
-            for what in loud.into_iter().take(SILENCED_MAX) {
-                if !provider.silence(&what).await {
+            let is_due = |(what, sent_by): &(&Silence, &Timestamp)| {
+                silenced_at.get(*what).is_none_or(|at| at < *sent_by && **sent_by <= now)
+            };
+            let due: Vec<_> = vain.iter().filter(is_due).take(SILENCED_MAX).map(|(what, _)| what).collect();
+            for what in due {
+                if !provider.silence(what).await {
                     retry_at = deps.clock.monotonic() + backoff.next_limit();
                     break;
                 }
-                silenced.insert(what);
+                silenced_at.insert(what.clone(), now);
                 backoff.reset();
             }
         }
-        let idle = idle && silenced.len() == vain.len();
+        let is_silent =
+            vain.iter().all(|(what, sent_by)| silenced_at.get(what).is_some_and(|at| at >= sent_by));
         deps.clock.sleep(ROUND_MIN).await;
         let changed = incidents.changed();
-        if !idle {
+        if is_awaiting || !is_silent {
             within(&*deps.clock, ROUND_MAX, changed).await;
         } else if changed.await.is_err() {
             return;
@@ -81,55 +84,80 @@ pub async fn follow(deps: &Deps, provider: &dyn Rings) {
     }
 }
 
-fn ringing(deps: &Deps, state: &State, (what, message): (Silence, SentMessage)) -> Option<RingingMessage> {
-    let Silence::Message(receipt) = what else { return None };
-    let SentMessage { contact_method, sent_at, incidents, .. } = message;
-    let grant = AnswerGrant::new(state, contact_method, incidents, sent_at);
-    let token = deps.keyring.sign_answer(&grant);
-    Some(RingingMessage { receipt, token })
-}
-
-/// The messages that a channel has, or may have, accepted since then.
-fn sent_messages(state: &State, channel: Channel, since: Timestamp) -> BTreeMap<Silence, SentMessage> {
-    let mut sent = BTreeMap::new();
-    let Some(account) = &state.account else { return sent };
-    for incident in state.incidents.values().filter(|incident| incident.updated_at >= since) {
-        for entry in incident.timeline.iter().filter(|entry| entry.at >= since) {
-            let LogEntryKind::Notified { user, channel: by, contact_method, outcome } = &entry.what else {
-                continue;
-            };
-            let what = match outcome {
-                _ if *by != channel => continue,
-                NotifyOutcome::Sent { receipt } => Silence::Message(Arc::clone(receipt)),
-                NotifyOutcome::Unknown { .. } => {
-                    Silence::Incident(account.id_key.encode(LongId::Incident(incident.number)))
-                }
-                NotifyOutcome::Failed { .. } | NotifyOutcome::Undelivered { .. } => continue,
-            };
-            let message = sent.entry(what).or_insert_with(|| SentMessage {
-                contact_method: *contact_method,
-                sent_at: entry.at,
-                incidents: Vec::new(),
-                is_needed: false,
-            });
-            if message.incidents.last() != Some(&incident.number) {
-                message.incidents.push(incident.number);
+/// Of the messages that the channel has, or may have, accepted within this time.
+fn ringing(state: &State, channel: Channel, now: Timestamp, time: Duration) -> Ringing {
+    let conversations = conversations(state, now.minus(time));
+    let (mut ringing, mut needed_tags) = (Ringing::default(), BTreeSet::new());
+    for (user, message) in conversations.recent(now, time).filter(|(_, it)| it.channel == channel) {
+        match (&message.delivery, is_needed(state, user, message)) {
+            (Delivery::Undelivered(_), _) => {}
+            (Delivery::Accepted(receipt), true) => {
+                let grant =
+                    AnswerGrant::new(state, message.contact_method, message.asks().to_vec(), message.at);
+                ringing.needed.insert(Arc::clone(receipt), grant);
+                needed_tags.extend(tags(state, user, message));
             }
-            message.is_needed |= is_needed(incident, entry, *user);
+            (Delivery::Unconfirmed, true) => needed_tags.extend(tags(state, user, message)),
+            (Delivery::Accepted(receipt), false) => {
+                ringing.vain.insert(Silence::Message(Arc::clone(receipt)), Timestamp::MIN);
+            }
+            (Delivery::Unconfirmed, false) => {
+                for tag in tags(state, user, message) {
+                    let sent_by = ringing.vain.entry(tag).or_insert(Timestamp::MIN);
+                    *sent_by = message.at.plus(SENDING_MAX).max(*sent_by);
+                }
+            }
         }
     }
-    sent
+    // To stop all messages about an incident would also stop those to the next level.
+    ringing.vain.retain(|what, _| !needed_tags.contains(what));
+    ringing
+}
+
+/// Before format 6, only timelines say what was sent, and they know no tests.
+fn conversations(state: &State, since: Timestamp) -> Conversations {
+    if state.format >= CONVERSATIONS {
+        return state.conversations.clone();
+    }
+    let changed = state.incidents.values().filter(|incident| incident.updated_at >= since);
+    let incidents = changed.map(|incident| (incident.number, Arc::clone(incident))).collect();
+    Conversations::from_timelines(&State { incidents, ..state.clone() })
+}
+
+/// What stops a message that has no receipt, together with others.
+fn tags(state: &State, user: UserId, message: &SentMessage) -> Vec<Silence> {
+    let Some(account) = &state.account else { return Vec::new() };
+    match &message.about {
+        About::Incidents { asks, .. } => {
+            asks.iter().map(|it| Silence::Incident(account.id_key.encode(LongId::Incident(*it)))).collect()
+        }
+        About::Test => vec![Silence::Tests(user)],
+        About::Shift => Vec::new(),
+    }
+}
+
+fn is_needed(state: &State, user: UserId, message: &SentMessage) -> bool {
+    match &message.about {
+        About::Incidents { asks, .. } => {
+            asks.iter().filter_map(|it| state.incidents.get(it)).any(|it| waits_for(it, user, message.at))
+        }
+        About::Test => state.users.get(&user).is_some_and(|user| {
+            user.contact_method(message.contact_method).is_some()
+                && !user.contact_methods.iter().any(|it| it.health.has_answered_test(message.at))
+        }),
+        About::Shift => false,
+    }
 }
 
 /// Whether nobody works on the incident since the message was sent, and its recipient has not answered.
-fn is_needed(incident: &Incident, sent: &LogEntry, user: UserId) -> bool {
+fn waits_for(incident: &Incident, user: UserId, sent_at: Timestamp) -> bool {
     let answered = |entry: &LogEntry| {
-        entry.at >= sent.at
+        entry.at >= sent_at
             && entry.agent == Agent::User(user)
             && matches!(entry.what, LogEntryKind::Answered { .. })
     };
     // The clock of another process may have given the time.
-    let is_current = incident.status_changed_at <= sent.at.plus(CLOCK_SKEW_MAX);
+    let is_current = incident.status_changed_at <= sent_at.plus(CLOCK_SKEW_MAX);
     incident.status == Status::Triggered && is_current && !incident.timeline.iter().any(answered)
 }
 
@@ -140,17 +168,11 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use pd_domain::id::IdKey;
+    use pd_domain::id::{IdKey, IncidentNumber};
     use pd_domain::incidents::state::Account;
 
     const START: i64 = 1_767_225_600_000;
     const USER: &str = "PANN001";
-
-    fn notified(outcome: &Value) -> Value {
-        json!({"at": START, "agent": "account", "what": {"notified": {
-            "user": USER, "channel": "pushover", "contact_method": "PMETHOD", "outcome": outcome,
-        }}})
-    }
 
     fn incident(number: u64, status: &str, changed_at: i64, timeline: &[Value]) -> Arc<Incident> {
         let incident = json!({
@@ -162,48 +184,64 @@ mod tests {
         Arc::new(serde_json::from_value(incident).unwrap())
     }
 
-    fn found(incidents: &[Arc<Incident>]) -> Vec<(Silence, Vec<u64>, bool)> {
-        let fallback_user = USER.parse().unwrap();
-        let account =
-            Account { id_key: IdKey::new([1, 2]), founded_at: Timestamp::EPOCH, fallback_user, epoch: 0 };
-        let incidents = incidents.iter().map(|it| (it.number, Arc::clone(it))).collect();
-        let state = State { account: Some(account), incidents, ..State::default() };
-        let since = Timestamp::from_millis(START - 60_000);
-        let sent = sent_messages(&state, Channel::Pushover, since);
-        let entry = |(what, it): (Silence, SentMessage)| {
-            (what, it.incidents.iter().map(|number| number.get()).collect(), it.is_needed)
+    /// Without a receipt, its outcome is unknown.
+    fn message(receipt: Option<&str>, asks: &[u64], at: i64) -> Arc<SentMessage> {
+        let asks = asks.iter().copied().map(IncidentNumber::new).collect();
+        Arc::new(SentMessage {
+            id: None,
+            channel: Channel::Pushover,
+            contact_method: "PMETHOD".parse().unwrap(),
+            at: Timestamp::from_millis(at),
+            about: About::Incidents { asks, informs: Vec::new() },
+            delivery: receipt.map_or(Delivery::Unconfirmed, |receipt| Delivery::Accepted(receipt.into())),
+        })
+    }
+
+    /// The receipts that are awaited, and what is to stop.
+    fn found(incidents: &[Arc<Incident>], messages: &[Arc<SentMessage>]) -> (Vec<String>, Vec<Silence>) {
+        let user = USER.parse().unwrap();
+        let account = Account {
+            id_key: IdKey::new([1, 2]),
+            founded_at: Timestamp::EPOCH,
+            fallback_user: user,
+            epoch: 0,
         };
-        sent.into_iter().map(entry).collect()
+        let incidents = incidents.iter().map(|it| (it.number, Arc::clone(it))).collect();
+        let mut state =
+            State { account: Some(account), incidents, format: CONVERSATIONS, ..State::default() };
+        state.conversations.messages.insert(user, messages.iter().cloned().collect());
+        let now = Timestamp::from_millis(START + 120_000);
+        let Ringing { needed, vain } = ringing(&state, Channel::Pushover, now, Duration::from_secs(1500));
+        (needed.keys().map(ToString::to_string).collect(), vain.into_keys().collect())
     }
 
     #[test]
     fn a_message_rings_while_one_of_its_incidents_needs_its_recipient() {
-        let sent = |receipt: &str| notified(&json!({"sent": {"receipt": receipt}}));
-        let message = |receipt: &str| Silence::Message(receipt.into());
-        let triggered = incident(1, "triggered", START, &[sent("a")]);
-        assert_eq!(found(&[triggered]), [(message("a"), vec![1], true)]);
-        let acknowledged = incident(1, "acknowledged", START + 1, &[sent("a"), sent("b")]);
-        let other = incident(2, "triggered", START, &[sent("b")]);
-        let expected = [(message("a"), vec![1], false), (message("b"), vec![1, 2], true)];
-        assert_eq!(found(&[acknowledged, other]), expected);
+        let (a, b) = (message(Some("a"), &[1], START), message(Some("b"), &[1, 2], START));
+        let stop_a = vec![Silence::Message("a".into())];
+        let incidents = [incident(1, "acknowledged", START + 1, &[]), incident(2, "triggered", START, &[])];
+        assert_eq!(found(&incidents, &[Arc::clone(&a), b]), (vec!["b".to_owned()], stop_a.clone()));
 
         let answer = json!({"at": START + 5, "agent": {"user": USER}, "what": {"answered": {
             "channel": "pushover", "contact_method": "PMETHOD",
         }}});
-        assert!(!found(&[incident(1, "triggered", START, &[sent("a"), answer])])[0].2);
-        // It was acknowledged, and is triggered again: other messages ring for that.
-        assert!(!found(&[incident(1, "triggered", START + 60_000, &[sent("a")])])[0].2);
-        assert_eq!(
-            found(&[incident(1, "triggered", START, &[notified(&json!({"failed": {"reason": "x"}}))])]),
-            []
-        );
+        let sent = [a];
+        for (case, incidents) in [
+            ("answered", vec![incident(1, "triggered", START, &[answer])]),
+            ("triggered again, for which others ring", vec![incident(1, "triggered", START + 60_000, &[])]),
+            ("in the archive", Vec::new()),
+        ] {
+            assert_eq!(found(&incidents, &sent), (Vec::new(), stop_a.clone()), "{case}");
+        }
     }
 
     #[test]
-    fn a_message_without_a_receipt_is_stopped_by_its_incident() {
-        let unknown = notified(&json!({"unknown": {"reason": "reset"}}));
-        let sent = found(&[incident(7, "acknowledged", START + 1, &[unknown])]);
+    fn a_message_without_a_receipt_is_stopped_by_its_incident_unless_another_is_needed() {
+        let unknown = message(None, &[7], START);
         let id = IdKey::new([1, 2]).encode(LongId::Incident(IncidentNumber::new(7)));
-        assert_eq!(sent, [(Silence::Incident(id), vec![7], false)]);
+        let again = [incident(7, "triggered", START + 60_000, &[])];
+        assert_eq!(found(&again, &[Arc::clone(&unknown)]), (Vec::new(), vec![Silence::Incident(id)]));
+        let later = message(Some("a"), &[7], START + 60_000);
+        assert_eq!(found(&again, &[unknown, later]), (vec!["a".to_owned()], Vec::new()));
     }
 }

@@ -155,7 +155,10 @@ fn what_users_wrote_stays_text() {
 #[test]
 fn a_test_message_says_so() {
     let message = fixture::test_message(None);
-    let content = Content::of(&message);
+    let confirm = "To confirm that pages reach Ann Ångström, open https://pd.example.com/a/tokenofall";
+    assert_eq!(Content::of(&message).plain(4000), confirm);
+    // Nobody answers that of a team channel.
+    let content = Content::of(&Message { token: None, ..message });
     assert_eq!(content.headline, "Test message: pd can reach you here");
     assert_eq!(content.plain(4000), "This is a test for Ann Ångström. There is nothing to do.");
     assert_eq!(content.short(160), "Test message: pd can reach you here");

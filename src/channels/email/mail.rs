@@ -250,9 +250,24 @@ mod tests {
     fn a_test_has_a_subject_and_a_text() {
         let message = fixture::test_message(None);
         assert_eq!(header(&message, "Subject"), "Test message: pd can reach you here");
-        assert!(raw(&message).contains("\n\nTest message: pd can reach you here\n\nThis is a test for Ann"));
+        assert!(
+            raw(&message)
+                .contains("\n\nTest message: pd can reach you here\n\nTo confirm that pages reach Ann")
+        );
         let text = raw(&fixture::test_message(Some("123456"))).replace("=\n", "");
         assert!(text.contains("run: pd user verify 123456"), "{text}");
+    }
+
+    #[test]
+    fn a_test_has_the_headers_of_a_page() {
+        let of_incident = ["In-Reply-To", "References", "MIME-Version", "Content-Transfer-Encoding"];
+        let names = |message: &Message| -> Vec<String> {
+            let raw = raw(message);
+            let head = raw.lines().take_while(|line| !line.is_empty()).filter(|line| !line.starts_with(' '));
+            let names = head.filter_map(|line| line.split(':').next());
+            names.filter(|name| !of_incident.contains(name)).map(str::to_owned).collect()
+        };
+        assert_eq!(names(&fixture::test_message(None)), names(&fixture::message()));
     }
 
     #[test]

@@ -10,6 +10,7 @@ use serde_json::{Value as Json, json};
 use url::Url;
 
 use crate::content::{Content, IncidentContent};
+use crate::summary::confirm_url;
 
 /// Names in templates, besides those of [`document`].
 const MORE_NAMES: [&str; 4] = ["secrets", "text", "short", "speech"];
@@ -35,19 +36,22 @@ pub(crate) struct Request<'a> {
 pub(crate) fn document(request: Request<'_>, content: &Content) -> Json {
     let Request { message, channel, to, callback_url } = request;
     let first = content.incidents.first();
-    let of_first = |of: &dyn Fn(&IncidentContent) -> Json| first.map_or_else(|| json!(""), of);
+    // Gateways choose how loud a message is by these, and a test is to be as loud as the most urgent page.
+    let loudness = |of: &dyn Fn(&IncidentContent) -> &'static str, of_test| {
+        first.map_or(if message.is_loud() { of_test } else { "" }, of)
+    };
     json!({
         "id": format!("pd-{}", message.id_text()),
         "channel": channel.name(),
         "to": to,
         "user": message.to.name,
         "title": content.headline,
-        "link": of_first(&|it| json!(it.url)),
+        "link": first.map(|it| it.url.clone()).or_else(|| confirm_url(message)).unwrap_or_default(),
         "number": first.map_or(0, |it| it.number),
-        "service": of_first(&|it| json!(it.service)),
-        "urgency": of_first(&|it| json!(it.urgency)),
-        "severity": of_first(&|it| json!(it.severity)),
-        "status": of_first(&|it| json!(it.status)),
+        "service": first.map_or("", |it| it.service.as_str()),
+        "urgency": loudness(&|it| it.urgency, "high"),
+        "severity": loudness(&|it| it.severity, "critical"),
+        "status": loudness(&|it| it.status, "triggered"),
         "may_repeat": message.may_repeat,
         "token": message.token.as_deref().unwrap_or_default(),
         "callback_url": callback_url,

@@ -6,8 +6,9 @@ use serde_json::json;
 use super::*;
 use pd_domain::purpose::Purpose;
 use pd_pipeline::notify::fixture;
+use pd_pipeline::notify::transport::MessageKind;
 
-fn sent(message: &Message) -> BTreeMap<&'static str, String> {
+pub(crate) fn sent(message: &Message) -> BTreeMap<&'static str, String> {
     let settings = Settings {
         token_file: PathBuf::new(),
         url: Url::parse("https://api.pushover.net").unwrap(),
@@ -53,6 +54,7 @@ fn answers_mean() {
     for (status, body, remaining, expected) in [
         (200, json!({"status": 1, "request": "a-b", "receipt": receipt}), "9", receipt.as_str()),
         (200, json!({"status": 1, "request": "a-b"}), "9", "a-b"),
+        (200, json!({"info": "no active devices to send to", "status": 1, "request": "a-b"}), "9", "refused"),
         (
             400,
             json!({"status": 0, "user": "invalid", "errors": ["user identifier is invalid"]}),
@@ -104,6 +106,8 @@ fn answers_mean() {
 fn keys_are_checked() {
     let key = "uQiRzpo4DXghDmr9QzzfQu27cmVRsG";
     assert_eq!(check_address(&format!(" {key} ")).ok().as_deref(), Some(key));
+    assert_eq!(check_address(&format!("{key}, {key}")).ok(), Some(format!("{key},{key}")));
+    assert!(check_address(&[key; KEYS_MAX + 1].join(",")).is_err());
     for wrong in ["", "ann@example.com", &key[1..], "uQiRzpo4DXghDmr9QzzfQu27cmVR-G"] {
         assert!(check_address(wrong).is_err(), "{wrong}");
     }

@@ -40,9 +40,8 @@ fn buttons_are_for_all_incidents_or_for_each() {
 }
 
 #[test]
-fn the_test_before_a_shift_has_its_button() {
-    let kind = MessageKind::Test { code: None, replaces_shift_test: true };
-    assert_eq!(labels(&Message { kind, ..fixture::message() }), ["It reached me"]);
+fn a_test_has_its_button() {
+    assert_eq!(labels(&fixture::test_message(None)), ["It reached me"]);
 }
 
 #[test]

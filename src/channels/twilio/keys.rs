@@ -10,7 +10,7 @@ pub(super) enum Keys {
     Page,
     /// For a user who is asked to help.
     Request,
-    /// For the test page before a shift.
+    /// For a test, which is about no incident.
     Test,
 }
 
@@ -18,7 +18,7 @@ impl Keys {
     /// `None`: there is nothing to answer.
     pub(super) fn of(message: &Message) -> Option<Self> {
         message.token.as_ref()?;
-        if message.is_shift_test() {
+        if message.is_test() {
             return Some(Self::Test);
         }
         match message.about().first()?.purpose {

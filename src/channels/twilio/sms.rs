@@ -109,7 +109,7 @@ mod tests {
         assert!(text.contains("https://pd.example.com/a/tokenofone\n"), "{text}");
         assert!(text.ends_with("\nReply 4 to acknowledge, 6 to resolve"), "{text}");
         let test = super::text(&fixture::test_message(None));
-        assert!(!test.contains("Reply"), "{test}");
+        assert!(test.ends_with("/a/tokenofall\nOr reply 4"), "{test}");
     }
 
     #[test]

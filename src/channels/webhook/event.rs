@@ -15,7 +15,7 @@ use pd_wire::event::Enqueue;
 use pd_wire::webhook;
 
 use crate::event_details::event_details;
-use crate::summary::notice_line;
+use crate::summary::{confirm_url, notice_line};
 use crate::text::lines;
 
 /// Maximum numbers of assignees and teams. These and the limits of texts keep a body within `BODY_BYTES_MAX`.
@@ -52,7 +52,7 @@ pub(super) fn ping(message: &Message) -> webhook::Body {
             agent: None,
             client: None,
             data: webhook::Data::Ping(webhook::Ping {
-                message: if matches!(message.kind, MessageKind::Shift(_)) {
+                message: if matches!(message.kind, MessageKind::Shift(_)) || confirm_url(message).is_some() {
                     notice_line(message)
                 } else {
                     "Hello from pd!".to_owned()

@@ -46,7 +46,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         .out
         .note(&escape(&format!("to connect your monitoring: pd integration show '{service}' monitoring")));
     session.out.note(&escape(&format!("sending a test page to {user}")));
-    let tested = contact::test(session, contact::Test { user: Some(user.clone()) }).await?;
+    let tested = contact::test(session, contact::Test { user: Some(user.clone()), wait: None }).await?;
     if tested != Exit::Ok {
         session.out.note(&escape(&format!(
             "all is set up, but no page went out: configure a provider, then run `pd user test {user}`"

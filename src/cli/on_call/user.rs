@@ -150,7 +150,8 @@ pub(crate) fn describe_health(health: &ContactHealth, moment: &TimeFormat) -> St
     let failed = health.last_failed_at.as_ref().map(|at| format!("{failed} {}{why}", moment.show(at)));
     let unverified =
         health.unverified.then(|| "not confirmed by a code: `pd user test` sends one".to_owned());
-    [sent, failed, unverified].into_iter().flatten().collect::<Vec<_>>().join("; ")
+    let answered = health.test_answered_at.as_ref().map(|at| format!("test answered {}", moment.show(at)));
+    [sent, answered, failed, unverified].into_iter().flatten().collect::<Vec<_>>().join("; ")
 }
 
 fn describe_linked(method: &Linked<ContactMethod>) -> String {

@@ -243,8 +243,19 @@ impl<'a> Context<'a> {
         sent
     }
 
+    fn is_open_test(&self, Sent { user, message }: Sent<'_>) -> bool {
+        let method = self.state.users.get(&user).and_then(|user| user.contact_method(message.contact_method));
+        message.about == About::Test && method.is_some_and(|it| !it.health.has_answered_test(message.at))
+    }
+
     fn latest_message(&self, sent: Vec<Sent<'_>>, choice: &Choice) -> Result<Meant, Refusal> {
         let sent = self.surely_before(sent);
+        // A test asks for the same key as a page, and its answer must not stop the escalation of an earlier one.
+        if let Some(test) =
+            sent.first().filter(|it| *choice == Choice::Acknowledge && self.is_open_test(**it))
+        {
+            return Ok(test.meant());
+        }
         let has_left =
             |it: &Sent<'_>| it.message.asks().iter().any(|number| self.is_left(it.user, choice, *number));
         // What has surely left the house goes before what the writer may never have seen.

@@ -65,7 +65,7 @@ pub struct Page {
     pub source: PageSourceId,
     #[serde(rename = "user")]
     pub recipient: RecipientId,
-    /// Of the incident at that time.
+    /// Of the incident at that time. Without one it is high, unless the message only brings a code.
     pub urgency: Urgency,
     #[serde(default, skip_serializing_if = "Purpose::is_triggered")]
     pub purpose: Purpose,

@@ -197,12 +197,12 @@ fn notice(state: &State, claim: &Claim, purpose: Purpose, keyring: &Keyring, at:
     if let Purpose::Shift(notice) = purpose {
         return MessageKind::Shift(about_shift(state, notice));
     }
-    let user = claim.user(state);
-    let method = user.and_then(|user| user.contact_method(claim.contact.id));
+    let method = claim.user(state).and_then(|user| user.contact_method(claim.contact.id));
+    let is_urgent = claim.items.iter().any(|item| item.urgency == Urgency::High);
     let unverified = method.filter(|method| method.health.unverified);
     MessageKind::Test {
         code: unverified.map(|method| keyring.contact_code(method.id, &method.address.fingerprint, at)),
-        replaces_shift_test: user.is_some_and(|user| state.unanswered_test(user.id).is_some()),
+        urgency: if is_urgent { Urgency::High } else { Urgency::Low },
     }
 }
 

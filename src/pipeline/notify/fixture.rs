@@ -31,7 +31,7 @@ pub fn message_to(address: impl Into<String>) -> Message {
 
 /// A test message, which may contain the code for a new address.
 pub fn test_message(code: Option<&str>) -> Message {
-    let kind = MessageKind::Test { code: code.map(str::to_owned), replaces_shift_test: false };
+    let kind = MessageKind::Test { code: code.map(str::to_owned), urgency: Urgency::High };
     Message { kind, ..message() }
 }
 

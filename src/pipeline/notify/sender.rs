@@ -21,6 +21,7 @@ use pd_domain::notify::state::State;
 use pd_domain::notify::{Fact, NotificationId};
 use pd_domain::purpose::Purpose;
 use pd_domain::recipient::Recipient;
+use pd_domain::user::Urgency;
 use pd_domain::user::User;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::{JoinError, JoinSet};
@@ -66,6 +67,8 @@ pub(super) struct Item {
     pub(super) id: NotificationId,
     pub(super) number: Option<IncidentNumber>,
     pub(super) purpose: Purpose,
+    /// Of its page.
+    pub(super) urgency: Urgency,
 }
 
 /// Notifications that this process has claimed, for one contact method of one recipient.
@@ -101,7 +104,12 @@ impl Claim {
         Some(Self {
             items: known
                 .iter()
-                .map(|(id, _, page)| Item { id: *id, number: page.number, purpose: page.purpose })
+                .map(|(id, _, page)| Item {
+                    id: *id,
+                    number: page.number,
+                    purpose: page.purpose,
+                    urgency: page.urgency,
+                })
                 .collect(),
             recipient: Recipient::of(page.recipient, message.contact.channel, message.contact.id),
             contact: message.contact.clone(),

@@ -60,8 +60,8 @@ pub enum MessageKind {
     Test {
         /// Confirms a new address to whoever gets it.
         code: Option<String>,
-        /// Whether the reader can answer it in place of a shift's test page that was missed.
-        replaces_shift_test: bool,
+        /// Low if it only brings the code, and need not wake anybody.
+        urgency: Urgency,
     },
 }
 
@@ -91,22 +91,27 @@ impl Message {
         Some(format!("{}/a/{}", self.public_url, self.token.as_ref()?))
     }
 
-    /// Whether it is a test that the reader is to answer before a shift.
-    pub fn is_shift_test(&self) -> bool {
+    /// Whether an answer only says that it has arrived: a user's test, a code, or the test page before a shift.
+    pub fn is_test(&self) -> bool {
         match &self.kind {
             MessageKind::Incidents(_) => false,
             MessageKind::Shift(shift) => shift.kind == ShiftNoticeKind::Test,
-            MessageKind::Test { replaces_shift_test, .. } => *replaces_shift_test,
+            MessageKind::Test { .. } => true,
         }
     }
 
-    /// Whether it should get through quiet hours. Nobody is woken to hear that all is well.
+    /// Whether it should get through quiet hours. A test does, to show that a page would. Nobody is woken to hear that
+    /// all is well.
     pub fn is_loud(&self) -> bool {
         let is_loud = |about: &AboutIncident| {
             let is_handled = about.purpose.informs() && about.incident.status != Status::Triggered;
             about.incident.urgency == Urgency::High && !is_handled
         };
-        self.is_shift_test() || self.about().iter().any(is_loud)
+        match &self.kind {
+            MessageKind::Incidents(about) => about.iter().any(is_loud),
+            MessageKind::Shift(_) => self.is_test(),
+            MessageKind::Test { urgency, .. } => *urgency == Urgency::High,
+        }
     }
 }
 

@@ -46,6 +46,9 @@ pub struct ContactHealth {
     pub last_sent_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failed_at: Option<String>,
+    /// When its owner last answered a test that was sent there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub test_answered_at: Option<String>,
 }
 
 /// A code that was sent to a new address.

@@ -2,10 +2,12 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use pd_domain::channel::Channel;
+use pd_domain::format::CONVERSATIONS;
+use serde_json::Value;
 
 use super::outcome_text;
 use super::paging::{SOON, outcomes, page_by, status, transports};
-use pd_kit::doubles::pushover::{Failure, GONE, Server, TOKEN, key};
+use pd_kit::doubles::pushover::{Failure, GONE, NO_DEVICE, Server, TOKEN, key};
 use pd_kit::rig::Rig;
 use pd_pipeline::notify::fixture;
 
@@ -39,6 +41,7 @@ async fn what_an_answer_means() {
     for (failure, token, user, expected) in [
         (None, &right, ann.as_str(), "sent"),
         (None, &right, GONE, "permanent"),
+        (None, &right, NO_DEVICE, "permanent"),
         (None, &wrong, &ann, "retry"),
         (Some(Failure::Quota), &right, &ann, "retry"),
         (Some(Failure::Unavailable), &right, &ann, "retry"),
@@ -81,6 +84,34 @@ fn a_confirmation_on_the_phone_acknowledges() {
     assert_eq!(server.violations(), Vec::<String>::new());
     let log = rig.output();
     assert_eq!(log.lines().find(|line| line.contains(TOKEN) || line.contains(&key("ann"))), None);
+}
+
+#[test]
+fn a_test_rings_until_it_is_confirmed_or_answered_elsewhere() {
+    let server = Server::start();
+    let rig = start(&server);
+    rig.wait_until("the state has messages", SOON, || {
+        rig.rest("GET", "/status", None)["status"]["format"].as_u64() >= Some(CONVERSATIONS.into())
+    });
+    let ann = page_by(&rig, KIND, "ann", &key("ann"), None);
+    assert_eq!(rig.pd(&["user", "test", "ann", "--wait", "1s"]).status.code(), Some(1));
+    assert_eq!((server.messages()[0]["priority"].as_str(), server.ringing()), ("2", 1));
+    assert!(!rig.ok(&["user", "show", "ann"]).contains("test answered"));
+    // Its code is an answer, too.
+    let code: String = server.messages()[0]["title"].chars().filter(char::is_ascii_digit).collect();
+    rig.ok(&["user", "verify", &code, "--user", &ann]);
+    rig.wait_until("it stops", SOON, || server.ringing() == 0);
+    assert!(rig.ok(&["user", "show", "ann"]).contains("test answered"));
+
+    let told = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            server.wait_until_it_rings(SOON);
+            server.confirm();
+        });
+        rig.ok(&["user", "test", "ann", "--wait", "90s", "-o", "json"])
+    });
+    assert_eq!(serde_json::from_str::<Value>(&told).unwrap()[0]["result"], "answered", "{told}");
+    assert_eq!(server.violations(), Vec::<String>::new());
 }
 
 #[test]

@@ -56,6 +56,7 @@ fn a_test_says_what_came_of_each_contact_method() {
     // Whoever adds a push address gets its code at once.
     add(&rig, &me, "ntfy_contact_method", "oncall-x7");
     ntfy.wait_for(1, SOON);
+    assert_eq!(ntfy.published()[0]["priority"], 3, "a code wakes nobody");
     let title = ntfy.published()[0]["title"].as_str().unwrap().to_owned();
     let code: String = title.chars().filter(char::is_ascii_digit).take(6).collect();
     let text = ntfy.published()[0]["message"].as_str().unwrap().to_owned();

@@ -18,6 +18,8 @@ use super::server::{ServerThread, Shared};
 pub const TOKEN: &str = "azGDORePK8gMaC0QOYAMyEEuzJnyUi";
 /// A user who has left.
 pub const GONE: &str = "uGone000000000000000000000gone";
+/// A user whose telephone is logged out.
+pub const NO_DEVICE: &str = "uNoDevice000000000000000000000";
 
 /// What happens to a valid request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -112,6 +114,13 @@ impl Server {
     /// Number of messages that ring now.
     pub fn ringing(&self) -> usize {
         self.record.with(|record| record.ringing.values().filter(|it| !it.confirmed && !it.cancelled).count())
+    }
+
+    /// # Panics
+    /// If no message rings within `limit`.
+    pub fn wait_until_it_rings(&self, limit: Duration) {
+        let rings = |record: &Record| record.ringing.values().any(|it| !it.confirmed && !it.cancelled);
+        assert!(self.record.wait(limit, |record| rings(record).then_some(())).is_some(), "nothing rings");
     }
 
     pub fn violations(&self) -> Vec<String> {
@@ -222,7 +231,8 @@ fn queue(record: &mut Record, fields: Fields) -> (u16, Value) {
     let text = |name: &str| fields.get(name).map(String::as_str).unwrap_or_default();
     let number = |name: &str| text(name).parse::<i64>().ok();
     let key = text("user");
-    if key.len() != 30 || !key.chars().all(|c| c.is_ascii_alphanumeric()) || key == GONE {
+    let is_key = |key: &str| key.len() == 30 && key.chars().all(|c| c.is_ascii_alphanumeric()) && key != GONE;
+    if !key.split(',').all(is_key) || key.split(',').count() > 50 {
         return refused("user", "user identifier is not a valid user, group, or subscribed user key");
     }
     let limits = [("message", 1024), ("title", 250), ("url", 512), ("url_title", 100)];
@@ -231,6 +241,12 @@ fn queue(record: &mut Record, fields: Fields) -> (u16, Value) {
     }
     if let Some((name, _)) = limits.iter().find(|(name, limit)| text(name).chars().count() > *limit) {
         return refused(name, "is too long");
+    }
+    if key == NO_DEVICE {
+        return (
+            200,
+            json!({"info": "no active devices to send to", "status": 1, "request": "686afdf1-7509"}),
+        );
     }
     let priority = number("priority").unwrap_or(0);
     let mut accepted = json!({"status": 1, "request": "647d2300-702c-4b38-8b2f-d56326ae460b"});

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use super::*;
 use pd_domain::incident::StoredEvent;
 use pd_pipeline::notify::fixture;
-use pd_pipeline::notify::transport::MessageKind;
 
 fn with_event(mut message: Message, event: &Value) -> Message {
     for about in message.about_mut() {
@@ -143,8 +142,8 @@ fn backticks_stay_text() {
 }
 
 #[test]
-fn the_test_before_a_shift_has_its_button() {
-    let kind = MessageKind::Test { code: None, replaces_shift_test: true };
-    let sent = message(&Message { kind, token: Some("tokenofone".to_owned()), ..fixture::message() }, true);
+fn a_test_has_its_button() {
+    let sent =
+        message(&Message { token: Some("tokenofone".to_owned()), ..fixture::test_message(None) }, true);
     assert_eq!(sent["blocks"][2]["elements"], json!([button("acknowledge", "It reached me")]));
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::Method;
 use pd_base::kind::Kind;
-use pd_client::{Request, Typed};
+use pd_client::{Client, Request, Typed};
 use pd_wire::rest::contact_card::ContactCard;
 use pd_wire::rest::contact_method::{ContactHealth, ContactMethod, Verification};
 use pd_wire::rest::envelope::One;
@@ -16,8 +16,11 @@ use crate::error::Exit;
 use crate::lookup;
 use crate::output::{Cell, Column, Tone, column, escape, shrinking};
 use crate::session::Session;
+use crate::time_args::length;
 
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(300);
+/// People take longer than providers.
+const ANSWER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A provider has 40 seconds to answer, and a message may wait for its turn before.
 pub(crate) const RESULT_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -26,19 +29,23 @@ Examples:
   $ pd user test
   $ pd user test ann
   $ pd user test ann -o json
+  $ pd user test ann --wait 5m
 
-Exit code: 0 if at least one message was sent, 1 if none was.";
+Exit code: 0 if at least one message was sent, 1 if none was; with --wait, 0 only if one was answered.";
 
 /// Send a test message by each contact method
 ///
-/// Prints what came of each: sent, failed and why, or unconfirmed. At a new telephone number, chat or push address, the
-/// message has a code for `pd user verify`.
+/// It is as loud as an urgent page, and is answered like one. Prints what came of each message: sent, failed and why, or
+/// unconfirmed. At a new telephone number, chat or push address, the message has a code for `pd user verify`.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = TEST_EXAMPLES)]
 pub(crate) struct Test {
     /// Name, e-mail address or id of the user [default: you]
     #[arg(value_name = "USER")]
     pub(crate) user: Option<String>,
+    /// Wait so long for an answer, such as 5m
+    #[arg(long, value_name = "DURATION", value_parser = length)]
+    pub(crate) wait: Option<Duration>,
 }
 
 const VERIFY_EXAMPLES: &str = "\
@@ -75,7 +82,7 @@ pub(super) struct Card {}
 struct TestResult {
     #[serde(flatten)]
     method: Typed<ContactMethod>,
-    /// `sent`, `failed`, `unconfirmed` or `pending`.
+    /// `sent`, `failed`, `unconfirmed` or `pending`; with `--wait` also `answered`.
     result: String,
     reason: String,
 }
@@ -90,7 +97,7 @@ const COLUMNS: [Column<TestResult>; 5] = [
 
 fn tone(result: &str) -> Tone {
     match result {
-        "sent" => Tone::Good,
+        "sent" | "answered" => Tone::Good,
         "failed" => Tone::Bad,
         _ => Tone::Warning,
     }
@@ -101,7 +108,8 @@ pub(crate) async fn test(session: &mut Session, args: Test) -> anyhow::Result<Ex
     let client = session.client().await?;
     let user = lookup::id(&client, Kind::User, args.user.as_deref().unwrap_or("me")).await?;
     let request = Request::command(Method::POST, format!("/users/{user}/test_messages"), json!({}));
-    let mut open = client.many::<ContactMethod>(&request.with_key(session.fresh_key())).await?;
+    let before = client.many::<ContactMethod>(&request.with_key(session.fresh_key())).await?;
+    let mut open: Vec<_> = before.iter().collect();
     let began = session.clock().monotonic();
     let list = Request::get(format!("/users/{user}/contact_methods"));
     let mut results = Vec::new();
@@ -119,23 +127,60 @@ pub(crate) async fn test(session: &mut Session, args: Test) -> anyhow::Result<Ex
             }
         }
     }
-    for method in open {
+    for method in open.into_iter().cloned() {
         let reason = "no result within a minute; `pd user show` has it later".to_owned();
         results.push(report(session, TestResult { method, result: "pending".to_owned(), reason })?);
     }
-    if !session.out.is_prose() {
-        let now = session.now();
-        session.out.list("contact_method", &results, &COLUMNS, now)?;
-    }
-    results.retain(|tested| tested.result == "sent");
-    if session.out.is_text() && results.iter().any(|sent| sent.method.health.unverified) {
+    let is_sent = |tested: &TestResult| tested.result == "sent";
+    if session.out.is_text() && results.iter().any(|it| is_sent(it) && it.method.health.unverified) {
         // Without it, the code would be tried for the token's user.
         let whose = if args.user.is_some() { format!(" --user {user}") } else { String::new() };
         session.out.note(&format!(
             "confirm a new contact method with the code in its message: pd user verify CODE{whose}"
         ));
     }
-    Ok(if results.is_empty() { Exit::Failed } else { Exit::Ok })
+    let mut has_passed = results.iter().any(is_sent);
+    if let Some(wait) = args.wait.filter(|_| results.iter().any(|tested| tested.result != "failed")) {
+        let answered = first_answer(session, &client, &list, &before, wait).await?;
+        has_passed = answered.is_some();
+        if let Some(method) = answered {
+            results.retain(|tested| tested.method.head.id != method.head.id);
+            let answered = TestResult { method, result: "answered".to_owned(), reason: String::new() };
+            results.push(report(session, answered)?);
+        } else {
+            session.out.note("the test was not answered in time");
+        }
+    } else if has_passed && session.out.is_text() {
+        let whose = escape(args.user.as_deref().unwrap_or("me"));
+        session.out.note(&format!("answer the test like a page; `pd user show '{whose}'` then says so"));
+    }
+    if !session.out.is_prose() {
+        let now = session.now();
+        session.out.list("contact_method", &results, &COLUMNS, now)?;
+    }
+    Ok(if has_passed { Exit::Ok } else { Exit::Failed })
+}
+
+/// The contact method by which a test is answered within this time. As with a page, one answer is enough.
+async fn first_answer(
+    session: &Session,
+    client: &Client,
+    list: &Request,
+    before: &[Typed<ContactMethod>],
+    wait: Duration,
+) -> anyhow::Result<Option<Typed<ContactMethod>>> {
+    let is_answered = |new: &Typed<ContactMethod>| {
+        let old = before.iter().find(|old| old.head.id == new.head.id);
+        old.is_some_and(|old| old.health.test_answered_at < new.health.test_answered_at)
+    };
+    let began = session.clock().monotonic();
+    loop {
+        let answered = client.many::<ContactMethod>(list).await?.into_iter().find(is_answered);
+        if answered.is_some() || session.clock().monotonic().saturating_sub(began) >= wait {
+            return Ok(answered);
+        }
+        session.clock().sleep(ANSWER_POLL_INTERVAL).await;
+    }
 }
 
 /// Whether a result was recorded since.

@@ -114,7 +114,13 @@ pub(super) fn tell_user(
     by: impl Fn(&ContactMethod) -> bool,
 ) {
     let contacts = user.contact_methods.iter().filter(|method| by(method)).map(page_contact).collect();
-    tell(draft, Recipient::User(user.id), contacts, about, purpose);
+    tell(draft, Recipient::User(user.id), contacts, about, purpose, urgency(about));
+}
+
+/// Sends these contact methods the codes that confirm them. Unlike a test, that need not wake anybody.
+pub(super) fn send_codes(draft: &mut Draft, user: &User, by: impl Fn(&ContactMethod) -> bool) {
+    let contacts = user.contact_methods.iter().filter(|method| by(method)).map(page_contact).collect();
+    tell(draft, Recipient::User(user.id), contacts, None, Purpose::Ping, Urgency::Low);
 }
 
 pub(super) fn tell_team(draft: &mut Draft, to: &TeamChannel, about: Option<&Incident>, purpose: Purpose) {
@@ -125,7 +131,11 @@ pub(super) fn tell_team(draft: &mut Draft, to: &TeamChannel, about: Option<&Inci
         address: to.endpoint.address.clone(),
         secret: None,
     };
-    tell(draft, recipient, vec![contact], about, purpose);
+    tell(draft, recipient, vec![contact], about, purpose, urgency(about));
+}
+
+fn urgency(about: Option<&Incident>) -> Urgency {
+    about.map_or(Urgency::High, |incident| incident.urgency)
 }
 
 fn tell(
@@ -134,6 +144,7 @@ fn tell(
     contacts: Vec<PageContact>,
     about: Option<&Incident>,
     purpose: Purpose,
+    urgency: Urgency,
 ) {
     if contacts.is_empty() {
         return;
@@ -143,7 +154,7 @@ fn tell(
         number: about.map(|incident| incident.number),
         source: about.map_or(to.id().object_id(), |incident| incident.service.object_id()).into(),
         recipient: to.id(),
-        urgency: about.map_or(Urgency::High, |incident| incident.urgency),
+        urgency,
         purpose,
         at: draft.now,
         may_repeat: false,

@@ -1,18 +1,23 @@
 //! Whether messages reach somebody: tests, results and codes of contact methods.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::commands::{assert_done, assert_rejected};
 use super::world::{World, sealed};
+use crate::answer::conversation::{About, Conversations, Delivery, SentMessage};
+use crate::answer::plan::plan;
+use crate::answer::{Address, Answer, Effect, Said, Writer};
 use crate::command::{ContactMethodChange, IncidentChange, NewContactMethod, Operation, StatusChange};
 use crate::event::EventAction;
+use crate::format::CONVERSATIONS;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{NotifyOutcome, PageId};
 use crate::incidents::fact::{Fact, UserPaged};
 use crate::incidents::input::Input;
 use crate::notify::{self, NotificationId};
 use crate::purpose::Purpose;
-use crate::user::{Channel, ContactHealth};
+use crate::user::{Channel, ContactHealth, Urgency};
 
 /// With the format that has these facts.
 fn world() -> (World, UserId) {
@@ -77,7 +82,7 @@ fn each_result_of_a_test_is_recorded() {
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     assert_done(&mut world, Operation::TestContactMethods { user: ann });
     let test = last_test(&world);
-    assert_eq!((test.number, test.recipient), (None, ann.into()));
+    assert_eq!((test.number, test.recipient, test.urgency), (None, ann.into(), Urgency::High));
     assert_eq!(test.steps.iter().map(|step| step.contact.id).collect::<Vec<_>>(), [mail, sms]);
     assert!(test.steps.iter().all(|step| step.due == world.now));
 
@@ -110,6 +115,39 @@ fn each_result_of_a_test_is_recorded() {
 }
 
 #[test]
+fn the_answer_to_a_test_is_recorded_and_acknowledges_no_earlier_page() {
+    let (mut world, ann) = world();
+    let sms = add(&mut world, "eve", Channel::Sms, "+49170");
+    let tested = || Operation::Answer { contact_method: sms, incidents: Vec::new(), operations: Vec::new() };
+    world.submit(Some("ann"), tested());
+    assert_eq!(health(&world, sms).test_answered_at, None, "earlier releases do not know the field");
+    world.submit(None, Operation::EnableFormat { format: CONVERSATIONS });
+    let event = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
+    world.decide(&[event]);
+
+    let mut sent = Conversations::default();
+    for about in [About::Incidents { asks: vec![IncidentNumber::new(1)], informs: Vec::new() }, About::Test] {
+        world.now = world.now.plus(Duration::from_secs(1));
+        let (channel, at, delivery) = (Channel::Sms, world.now, Delivery::Accepted("r".into()));
+        sent.add_message(
+            ann,
+            Arc::new(SentMessage { id: None, channel, contact_method: sms, at, about, delivery }),
+        );
+    }
+    let effect_of_4 = |world: &World| {
+        let fingerprints = vec![sealed("+49170").fingerprint];
+        let address = Address { channel: Channel::Sms, fingerprints, country_code: None };
+        let from = Writer::Address { address, reply_to: None };
+        let answer = Answer { id: None, from, written_at: world.now, said: Said::Text("4".into()) };
+        plan(&world.state, &sent, &answer, world.now).result.effect
+    };
+    assert_eq!(effect_of_4(&world), Effect::Tested);
+    world.submit(Some("ann"), tested());
+    assert_eq!(health(&world, sms).test_answered_at, Some(world.now));
+    assert!(matches!(effect_of_4(&world), Effect::Applied { done, .. } if !done.is_empty()));
+}
+
+#[test]
 fn a_new_number_is_unverified_until_its_code_or_an_answer_comes_back() {
     let (mut world, ann) = world();
     let mail = add(&mut world, "ann", Channel::Email, "ann@home.example");
@@ -120,6 +158,7 @@ fn a_new_number_is_unverified_until_its_code_or_an_answer_comes_back() {
     assert!(health(&world, sms).unverified && world.state.pages_total == pages);
     let ntfy = add(&mut world, "ann", Channel::Ntfy, "topic");
     assert_eq!(last_test(&world).steps.iter().map(|step| step.contact.id).collect::<Vec<_>>(), [ntfy]);
+    assert_eq!(last_test(&world).urgency, Urgency::Low, "a code wakes nobody");
 
     let verify =
         |id, address: &str| Operation::VerifyContactMethod { user: ann, id, address: address.into() };

@@ -69,6 +69,9 @@ pub(super) fn answer(
     for operation in operations {
         execute_for(draft, actor, operation)?;
     }
+    if incidents.is_empty() {
+        contact_method::set_test_answered(draft, user, contact_method);
+    }
     let mut incidents = incidents.to_vec();
     incidents.sort_unstable();
     incidents.dedup();

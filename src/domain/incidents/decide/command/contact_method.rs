@@ -2,6 +2,7 @@
 
 use super::check;
 use crate::command::{Actor, CommandOutput, Rejection};
+use crate::format::CONVERSATIONS;
 use crate::id::{ContactMethodId, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::decide::page;
@@ -36,9 +37,7 @@ pub(super) fn with_code(
             let old = before.contact_method(method.id);
             old.is_some_and(|old| old.address.fingerprint == method.address.fingerprint)
         };
-        page::tell_user(draft, &after, None, Purpose::Ping, |method| {
-            method.health.unverified && !is_known(method)
-        });
+        page::send_codes(draft, &after, |method| method.health.unverified && !is_known(method));
     }
     Ok(output)
 }
@@ -56,14 +55,30 @@ pub(super) fn verify(
     if *method.address.fingerprint != *address {
         return Err(check::invalid("the address has changed since the code was sent: test it again"));
     }
-    set_verified(draft, user, id);
+    set_test_answered(draft, user, id);
     Ok(CommandOutput::Changed)
 }
 
 pub(super) fn set_verified(draft: &mut Draft, user: UserId, id: ContactMethodId) {
-    let method = draft.state.users.get(&user).and_then(|user| user.contact_method(id));
-    if let Some(method) = method.filter(|method| method.health.unverified).cloned() {
-        let health = ContactHealth { unverified: false, ..method.health.clone() };
-        draft.emit(Fact::ContactMethodSet { user, method: Box::new(ContactMethod { health, ..method }) });
+    change_health(draft, user, id, |health| ContactHealth { unverified: false, ..health });
+}
+
+/// The owner has answered a test that was sent there, or entered its code.
+pub(super) fn set_test_answered(draft: &mut Draft, user: UserId, id: ContactMethodId) {
+    let test_answered_at = (draft.state.format >= CONVERSATIONS).then_some(draft.now);
+    change_health(draft, user, id, |health| ContactHealth { unverified: false, test_answered_at, ..health });
+}
+
+fn change_health(
+    draft: &mut Draft,
+    user: UserId,
+    id: ContactMethodId,
+    change: impl FnOnce(ContactHealth) -> ContactHealth,
+) {
+    let Some(method) = draft.state.users.get(&user).and_then(|user| user.contact_method(id)) else { return };
+    let health = change(method.health.clone());
+    if health != method.health {
+        let method = Box::new(ContactMethod { health, ..method.clone() });
+        draft.emit(Fact::ContactMethodSet { user, method });
     }
 }
