@@ -18,6 +18,8 @@ pub mod forward;
 pub mod forwarding;
 mod gateway;
 pub mod http_client;
+#[cfg(test)]
+mod loudness_tests;
 mod message_template;
 pub mod ntfy;
 mod poll_pause;

@@ -12,6 +12,7 @@ use axum::extract::{ConnectInfo, Form, FromRequest as _, Path, Request, State as
 use axum::response::{Html, IntoResponse as _, Response};
 use http::{HeaderMap, HeaderName, StatusCode, header};
 use pd_base::encoding::quoted;
+use pd_channels::answers::APP_QUERY;
 use pd_domain::answer::{AnswerResult, Choice, Effect, Refusal, SNOOZE_DEFAULT, Said};
 use serde::Deserialize;
 
@@ -109,6 +110,10 @@ pub(crate) async fn act(
     Path(token): Path<String>,
     request: Request,
 ) -> Response {
+    if request.uri().query() == Some(APP_QUERY) {
+        let (status, text) = act_for_app(&api, &token, request).await;
+        return (status, HEADERS, [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")], text).into_response();
+    }
     let answerer = match answerer(&api, &token, &request) {
         Ok(answerer) => answerer,
         Err((status, why)) => return notice(status, &why),
@@ -143,6 +148,34 @@ pub(crate) async fn act(
             let text = "The server could not store your answer. Tap to try again.";
             let again = Notice { button: Some((label, pressed.fields())), ..Notice::new("NOT done", text) };
             notice(StatusCode::SERVICE_UNAVAILABLE, &again)
+        }
+    }
+}
+
+/// The button of a notification. Apps show only whether the status is one of success, so it is one only if the choice
+/// holds. A web app calls from its own origin, so any origin may read the reply: it has nothing of the incident, and no
+/// cookie permits anything.
+async fn act_for_app(api: &Api, token: &str, request: Request) -> (StatusCode, String) {
+    let grant = match answerer(api, token, &request) {
+        Ok(answerer) => answerer.grant,
+        Err((status, why)) => return (status, why.text),
+    };
+    let pressed = Form::<Pressed>::from_request(request, &()).await.ok();
+    let Some((choice, _)) = pressed.and_then(|Form(pressed)| pressed.choice()) else {
+        return (StatusCode::BAD_REQUEST, "Nothing was done: the choice is not valid.".to_owned());
+    };
+    // What needs no acknowledgement any more is as its reader wants it.
+    let must_change = matches!(choice, Choice::Escalate | Choice::Snooze(_));
+    match api.deps.answers.answer(grant, Said::Choice(choice), None).await.map(|result| result.effect) {
+        Ok(Effect::Refused(why)) => (StatusCode::CONFLICT, nothing_done(&why)),
+        Ok(Effect::Applied { done, .. }) if must_change && done.is_empty() => {
+            (StatusCode::CONFLICT, "Nothing changed.".to_owned())
+        }
+        Ok(Effect::Applied { .. } | Effect::Tested) => (StatusCode::OK, "Done.".to_owned()),
+        Err(SubmitError::Pending { .. }) => (StatusCode::ACCEPTED, "Your answer is stored.".to_owned()),
+        Err(error) => {
+            tracing::warn!(%error, "an answer to a message could not be stored");
+            (StatusCode::SERVICE_UNAVAILABLE, "NOT done: the server could not store your answer.".to_owned())
         }
     }
 }

@@ -3,16 +3,18 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::sync::Arc;
 use std::time::Duration;
 
 use pd_channels::ntfy::{Ntfy, Settings};
 use pd_channels::receivers;
+use pd_domain::format::CONVERSATIONS;
 use pd_pipeline::notify::transport::{Outcome, Transport as _};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::paging::{self, SOON, status};
 use super::{clock, outcome_text};
-use pd_kit::doubles::ntfy::{Failure, PROTECTED, Server, TOKEN};
+use pd_kit::doubles::ntfy::{Failure, LOGIN, PROTECTED, Server, TOKEN};
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use pd_pipeline::notify::fixture;
@@ -53,8 +55,14 @@ async fn what_an_answer_means() {
         assert_eq!(server.requests().len(), 1, "{failure:?}");
     }
     let server = Server::start();
+    let with_login =
+        |login: &str| format!("{}/{PROTECTED}", server.url().replace("://", &format!("://{login}@")));
     for (topic, token, expected) in [
         (PROTECTED, Some(TOKEN), "sent"),
+        (PROTECTED, Some(LOGIN), "sent"),
+        (with_login("ann:p%40ss%3A1").as_str(), None, "sent"),
+        (with_login("ann:wrong").as_str(), Some(TOKEN), "sent"),
+        (with_login("ann:wrong").as_str(), None, "permanent"),
         (PROTECTED, None, "permanent"),
         (PROTECTED, Some("tk_wrong"), "permanent"),
     ] {
@@ -86,8 +94,8 @@ fn a_page_is_published_once() {
     assert_eq!((&sent["topic"], &sent["priority"]), (&json!("oncall-x7"), &json!(5)));
     assert_eq!(sent["tags"], json!(["rotating_light"]));
     assert!(sent["title"].as_str().unwrap().starts_with("[#1] "), "{sent}");
-    assert!(sent["message"].as_str().unwrap().ends_with("pd ack 1"), "{sent}");
-    assert!(sent["click"].as_str().unwrap().starts_with(&format!("{}/i/1?s=", rig.url())), "{sent}");
+    assert!(!sent["message"].as_str().unwrap().contains("pd ack"), "{sent}");
+    assert!(sent["click"].as_str().unwrap().starts_with(&format!("{}/a/", rig.url())), "{sent}");
     rig.wait_until("it is sent", SOON, || outcomes(&rig, 1) == [("success".to_owned(), "200 OK".to_owned())]);
 
     // It arrived, but the answer did not: it is not repeated.
@@ -107,26 +115,85 @@ fn a_page_is_published_once() {
     assert_eq!(server.requests().len(), 4);
 }
 
+#[tokio::test]
+async fn a_long_page_reaches_an_iphone() {
+    let server = Server::start();
+    let receivers =
+        receivers::Settings { allow: vec!["127.0.0.0/8".parse().unwrap()], timeout: super::timeout(false) };
+    let ntfy = Ntfy::new(&Settings { server: None, token_file: None, receivers }, clock()).unwrap();
+    let mut message = fixture::message_to(format!("{}/oncall-x7", server.url()));
+    let trace = "  at com.example.shop.checkout.PaymentService.<init>(PaymentService.java:217) ~[shop-checkout-4.2.jar:4.2]\n";
+    Arc::make_mut(&mut message.about_mut()[0].incident).details = Some(trace.repeat(35).into());
+    assert_eq!(outcome_text(&ntfy.send(&message).await).0, "sent");
+    assert!(server.published()[0]["message"].as_str().unwrap().contains("PaymentService"));
+}
+
+/// Presses a button as the web app does, and returns the whole reply.
+fn press(rig: &Rig, action: &Value) -> String {
+    let path = action["url"].as_str().unwrap().strip_prefix(&rig.url()).unwrap();
+    let body = action["body"].as_str().unwrap();
+    let kind = action["headers"]["Content-Type"].as_str().unwrap();
+    let head = format!(
+        "POST {path} HTTP/1.1\r\nhost: pd\r\norigin: https://ntfy.example.com\r\nconnection: close\r\n"
+    );
+    let mut stream = TcpStream::connect(&rig.context().address).unwrap();
+    write!(stream, "{head}content-type: {kind}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+    let mut reply = String::new();
+    stream.read_to_string(&mut reply).unwrap();
+    reply
+}
+
 #[test]
-fn a_button_acknowledges() {
+fn a_button_reports_whether_it_worked() {
+    const ANY_ORIGIN: &str = "access-control-allow-origin: *";
     let server = Server::start();
     let rig = Rig::start_with(&config(&server));
     page_by(&rig, "ann", "oncall-x7", None);
     assert_eq!(rig.trigger("first").status, 202);
     server.wait_for(1, SOON);
-    let action = server.published()[0]["actions"][0].clone();
-    assert_eq!((&action["label"], &action["action"]), (&json!("Acknowledge"), &json!("http")));
-    // As the app does it.
-    let path = action["url"].as_str().unwrap().strip_prefix(&rig.url()).unwrap().to_owned();
-    let body = action["body"].as_str().unwrap();
-    let kind = action["headers"]["Content-Type"].as_str().unwrap();
-    let head = format!("POST {path} HTTP/1.1\r\nhost: pd\r\ncontent-type: {kind}\r\nconnection: close\r\n");
-    let mut stream = TcpStream::connect(&rig.context().address).unwrap();
-    write!(stream, "{head}content-length: {}\r\n\r\n{body}", body.len()).unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    assert!(answer.starts_with("HTTP/1.1 303"), "{answer}");
-    rig.wait_until("it is acknowledged", SOON, || status(&rig, 1) == "acknowledged");
+    let actions = server.published()[0]["actions"].clone();
+    let replies = |action: &Value, code: u16| {
+        let reply = press(&rig, action);
+        assert!(reply.starts_with(&format!("HTTP/1.1 {code}")) && reply.contains(ANY_ORIGIN), "{reply}");
+    };
+    // There is no other level.
+    replies(&actions[1], 409);
+    replies(&actions[0], 200);
+    assert_eq!(status(&rig, 1), "acknowledged");
+    replies(&actions[0], 200);
+
+    // The button of an earlier release still works, and other origins can read no page.
+    let mut earlier = actions[0].clone();
+    earlier["url"] = server.published()[0]["click"].clone();
+    let reply = press(&rig, &earlier);
+    assert!(reply.starts_with("HTTP/1.1 303") && !reply.contains(ANY_ORIGIN), "{reply}");
+    let path = actions[0]["url"].as_str().unwrap().strip_prefix(&rig.url()).unwrap();
+    let page = Connection::open(&rig.context().address).unwrap().request("GET", path, "", None).unwrap();
+    assert_eq!((page.status, page.header("access-control-allow-origin")), (200, ""));
+
+    rig.ok(&["key", "revoke-links"]);
+    replies(&actions[0], 410);
+}
+
+#[test]
+fn a_test_is_loud_and_its_page_says_whether_it_was_answered() {
+    let server = Server::start();
+    let rig = Rig::start_with(&config(&server));
+    rig.wait_until("answers to tests are recorded", SOON, || {
+        rig.rest("GET", "/status", None)["status"]["format"].as_u64() >= Some(CONVERSATIONS.into())
+    });
+    page_by(&rig, "ann", "oncall-x7", None);
+    rig.ok(&["user", "test", "ann"]);
+    let test = server.published().remove(0);
+    assert_eq!((&test["priority"], &test["actions"][0]["label"]), (&json!(5), &json!("It reached me")));
+    let page = || {
+        let path = test["click"].as_str().unwrap().strip_prefix(&rig.url()).unwrap();
+        Connection::open(&rig.context().address).unwrap().request("GET", path, "", None).unwrap().to_string()
+    };
+    assert!(page().contains("It reached me"), "{}", page());
+    assert!(press(&rig, &test["actions"][0]).starts_with("HTTP/1.1 200"));
+    assert!(page().contains("This was a test"), "{}", page());
+    assert!(rig.ok(&["user", "show", "ann"]).contains("test answered"));
 }
 
 #[test]

@@ -14,6 +14,9 @@ use super::server::{ServerThread, Shared};
 pub const PROTECTED: &str = "private";
 /// The only valid token.
 pub const TOKEN: &str = "tk_aGoodToken0123456789";
+/// The only valid user and password, and the header that has them.
+pub const LOGIN: &str = "ann:p@ss:1";
+const LOGIN_HEADER: &str = "Basic YW5uOnBAc3M6MQ==";
 
 /// What happens to a request that is valid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -67,7 +70,7 @@ impl Server {
         self.record.with(|record| record.failures.push_back(failure));
     }
 
-    /// What subscribers got.
+    /// What an iPhone got: the server accepts more than Apple passes on.
     pub fn published(&self) -> Vec<Value> {
         self.record.with(|record| record.published.clone())
     }
@@ -95,7 +98,7 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
             let failure = record.failures.pop_front().filter(|_| message.is_ok());
             let arrives =
                 matches!(failure, None | Some(Failure::PublishedAndFailed | Failure::PublishedAndReset));
-            record.published.extend(message.clone().ok().filter(|_| arrives));
+            record.published.extend(message.clone().ok().filter(|it| arrives && apple_bytes(it) <= 4_096));
             failure
         });
         let limit = "limit reached: too many requests";
@@ -120,6 +123,17 @@ async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()
     Ok(())
 }
 
+/// The size of what the server hands to Apple.
+fn apple_bytes(message: &Value) -> usize {
+    let beginning: String = message["message"].as_str().unwrap_or_default().chars().take(100).collect();
+    let mut payload = message.clone();
+    payload["actions"] = json!(message["actions"].to_string());
+    payload["aps"] = json!({"alert": {"title": message["title"], "body": beginning}, "mutable-content": 1});
+    let json = payload.to_string();
+    // Go writes these as six bytes.
+    json.len() + 5 * json.matches(['<', '>', '&']).count()
+}
+
 fn refusal(code: u32, error: &str) -> Value {
     json!({"code": code, "http": code / 100, "error": error, "link": "https://ntfy.sh/docs/publish/"})
 }
@@ -139,7 +153,7 @@ fn publish(request: &Request) -> Result<Value, (u32, &'static str)> {
     }
     let authorized = match request.header("authorization") {
         "" => false,
-        header if header == format!("Bearer {TOKEN}") => true,
+        header if header == format!("Bearer {TOKEN}") || header == LOGIN_HEADER => true,
         _ => return Err((40_101, "unauthorized")),
     };
     if topic.starts_with(PROTECTED) && !authorized {

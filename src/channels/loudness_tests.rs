@@ -1,0 +1,59 @@
+//! A test is a page: on each channel it is exactly as loud as an urgent one, and can be answered.
+
+use pd_domain::channel::Channel;
+use pd_domain::user::Urgency;
+use pd_pipeline::notify::fixture;
+use pd_pipeline::notify::transport::{Message, MessageKind};
+use serde_json::{Value, json};
+
+use crate::content::Content;
+use crate::gateway::fields::{Request, document};
+use crate::ntfy::publication::Publication;
+use crate::{Transports, pushover};
+
+/// What tells the receiver how loud a message is. `None`: all messages of the channel are equally loud.
+fn loudness(channel: Channel, message: &Message) -> Option<Vec<Value>> {
+    let (sent, names): (Value, &[&str]) = match channel {
+        Channel::Ntfy => (json!(Publication::new("t".to_owned(), message)), &["priority", "tags"]),
+        Channel::Pushover => {
+            (json!(pushover::tests::sent(message)), &["priority", "retry", "expire", "sound"])
+        }
+        Channel::Gateway | Channel::Sms | Channel::Phone | Channel::Push => {
+            let request = Request { message, channel, to: "ann", callback_url: "" };
+            (document(request, &Content::of(message)), &["urgency", "severity", "status"])
+        }
+        Channel::Email
+        | Channel::Webhook
+        | Channel::Subscription
+        | Channel::Console
+        | Channel::Slack
+        | Channel::Telegram
+        | Channel::Teams => return None,
+    };
+    Some(names.iter().map(|name| sent[*name].clone()).collect())
+}
+
+#[test]
+fn a_test_is_as_loud_as_an_urgent_page_and_a_code_is_not() {
+    let kind = MessageKind::Test { code: Some("123456".to_owned()), urgency: Urgency::Low };
+    let code = Message { kind, ..fixture::message() };
+    for channel in Channel::of_users() {
+        let Some(page) = loudness(channel, &fixture::message()) else { continue };
+        assert!(!page.contains(&Value::Null), "{channel:?}: {page:?}");
+        for test in [fixture::test_message(None), fixture::test_message(Some("123456"))] {
+            assert_eq!(loudness(channel, &test).as_ref(), Some(&page), "{channel:?}");
+        }
+        assert_ne!(loudness(channel, &code), Some(page), "{channel:?}");
+    }
+}
+
+#[test]
+fn a_test_can_be_answered() {
+    // The preview of a mail shows only incidents; the tests of `email::mail` have its text and its headers.
+    for channel in Channel::of_users().filter(|channel| *channel != Channel::Email) {
+        let preview = Transports::default().preview(channel, &fixture::test_message(None));
+        let shown = preview.text + &preview.body.unwrap_or_default();
+        let way = if channel == Channel::Phone { "Press 4 to confirm" } else { "/a/tokenofall" };
+        assert!(shown.contains(way), "{channel:?}: {shown}");
+    }
+}

@@ -1,0 +1,213 @@
+//! What is published to ntfy, cut to what its server can pass on to telephones.
+//!
+//! The server accepts more than that, and says nothing of what is lost (its `server_firebase.go`). It gives Firebase each
+//! field twice, for Android and for Apple, and the title once more. If that is too long it cuts Android's text by all of
+//! the excess; if Apple's part is too long, the iPhone gets nothing.
+
+use data_encoding::BASE64;
+use pd_pipeline::notify::transport::Message;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::answers::APP_QUERY;
+use crate::buttons::{Button, buttons};
+use crate::content::Content;
+use crate::summary::subject;
+
+const FIREBASE_BYTES_MAX: usize = 4_000;
+/// Apple accepts 4,096 bytes. The rest is left for what Firebase adds.
+const APPLE_BYTES_MAX: usize = 3_800;
+/// The names and values that the server adds to the fields: an id, the time, and some that are empty.
+const ADDED_BYTES: usize = 110;
+/// The id that it gives each button.
+const ACTION_ID_BYTES: usize = 22;
+/// What surrounds the title and the text's beginning in Apple's alert, and how much of the text that has.
+const ALERT_FRAME_BYTES: usize = 60;
+const ALERT_TEXT_BYTES: usize = 100;
+/// What surrounds the two parts, besides the topic.
+const FIREBASE_FRAME_BYTES: usize = 90;
+/// As the server writes it.
+const TITLE_BYTES_MAX: usize = 240;
+/// The text is shortened in steps, but never below the facts of the first incident.
+const TEXT_BYTES_MAX: usize = 1_500;
+const TEXT_BYTES_MIN: usize = 300;
+const TEXT_STEP_BYTES: usize = 50;
+/// Each costs as much room as 250 bytes of text, and a tap opens the page with all choices.
+const ACTIONS_MAX: usize = 2;
+
+#[derive(Serialize)]
+pub(crate) struct Publication {
+    topic: String,
+    /// The same on each attempt.
+    sequence_id: String,
+    title: String,
+    pub(super) message: String,
+    /// From 1 to 5.
+    priority: u8,
+    /// Apps show it as an emoji.
+    tags: [&'static str; 1],
+    /// Opened by a tap on the notification.
+    click: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    actions: Vec<Value>,
+}
+
+impl Publication {
+    pub(crate) fn new(topic: String, message: &Message) -> Self {
+        let first = message.about().first();
+        let (priority, tag) = if message.is_loud() { (5, "rotating_light") } else { (3, "bell") };
+        // Topics may be shared by installations, whose messages have the same numbers.
+        let installation = first.map_or_else(|| message.to.recipient.to_string(), |about| about.id.clone());
+        let answer_url = message.answer_url().filter(|_| first.is_some() || message.is_test());
+        let actions =
+            |url: &str| buttons(message).iter().take(ACTIONS_MAX).map(|it| action(it, url)).collect();
+        let mut publication = Self {
+            topic,
+            sequence_id: format!("{installation}-{}", message.id_text()),
+            title: title(message),
+            message: String::new(),
+            priority,
+            tags: [tag],
+            actions: answer_url.as_deref().map(actions).unwrap_or_default(),
+            click: answer_url.or_else(|| first.map(|about| about.html_url.clone())),
+        };
+        publication.fill(&Content::of(message));
+        if publication.title.contains("=?") {
+            // The server decodes such words as in the subject of a mail, once.
+            publication.title = format!("=?UTF-8?B?{}?=", BASE64.encode(publication.title.as_bytes()));
+        }
+        publication
+    }
+
+    /// Adds as much text as fits. Where links are very long, as those of large bundles, buttons give way.
+    fn fill(&mut self, content: &Content) {
+        for bytes in (TEXT_BYTES_MIN..=TEXT_BYTES_MAX).rev().step_by(TEXT_STEP_BYTES) {
+            self.message = content.plain(bytes);
+            if self.firebase_bytes() <= FIREBASE_BYTES_MAX {
+                break;
+            }
+        }
+        while self.apple_bytes() > APPLE_BYTES_MAX && self.actions.pop().is_some() {}
+        // The server would show another text in place of an empty one.
+        if self.message.is_empty() || self.apple_bytes() > APPLE_BYTES_MAX {
+            self.message.clone_from(&self.title);
+        }
+    }
+
+    fn fields_bytes(&self) -> usize {
+        let mut fields = json!(self);
+        // They are passed on as a text with JSON in it.
+        fields["actions"] = json!(as_server_writes(&json!(self.actions)));
+        as_server_writes(&fields).len() + ADDED_BYTES + self.actions.len() * ACTION_ID_BYTES
+    }
+
+    fn apple_bytes(&self) -> usize {
+        let beginning = self.message.char_indices().take_while(|(at, _)| *at < ALERT_TEXT_BYTES);
+        let beginning: String = beginning.map(|(_, c)| c).collect();
+        self.fields_bytes() + ALERT_FRAME_BYTES + as_server_writes(&json!([self.title, beginning])).len()
+    }
+
+    fn firebase_bytes(&self) -> usize {
+        self.fields_bytes() + self.apple_bytes() + FIREBASE_FRAME_BYTES + self.topic.len()
+    }
+}
+
+/// Go's JSON, in which some signs take six bytes.
+fn as_server_writes(value: &Value) -> String {
+    let escape = |json: String, sign: char| json.replace(sign, &format!("\\u{:04x}", u32::from(sign)));
+    ['<', '>', '&', '\u{2028}', '\u{2029}'].into_iter().fold(value.to_string(), escape)
+}
+
+fn title(message: &Message) -> String {
+    // A character takes at most six bytes.
+    let shortest = TITLE_BYTES_MAX / 6;
+    let mut titles = (shortest..=TITLE_BYTES_MAX).rev().step_by(10).map(|chars| subject(message, chars));
+    let fitting = titles.find(|title| as_server_writes(&json!(title)).len() <= TITLE_BYTES_MAX);
+    fitting.unwrap_or_else(|| subject(message, shortest))
+}
+
+/// The app posts the choice, and removes the notification if that succeeds.
+fn action(button: &Button, url: &str) -> Value {
+    json!({
+        "action": "http",
+        "label": button.label,
+        "url": format!("{url}?{APP_QUERY}"),
+        "headers": {"Content-Type": "application/x-www-form-urlencoded"},
+        // A process of the previous release takes a first press for that of a scanner, unless it is sure.
+        "body": format!("choice={}&sure=yes", button.choice),
+        "clear": true,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use std::sync::Arc;
+
+    use pd_domain::purpose::Purpose;
+    use pd_pipeline::notify::fixture;
+
+    use super::*;
+
+    fn sent(message: &Message) -> Value {
+        json!(Publication::new("t".to_owned(), message))
+    }
+
+    #[test]
+    fn a_notification_has_buttons_and_a_tap_opens_the_page_with_all() {
+        let message = fixture::message();
+        let page = sent(&message);
+        let acknowledge = json!({
+            "action": "http",
+            "label": "Acknowledge",
+            "url": "https://pd.example.com/a/tokenofall?app",
+            "headers": {"Content-Type": "application/x-www-form-urlencoded"},
+            "body": "choice=acknowledge&sure=yes",
+            "clear": true,
+        });
+        assert_eq!((&page["actions"][0], &page["actions"][1]["label"]), (&acknowledge, &json!("Escalate")));
+        assert_eq!(page["click"], "https://pd.example.com/a/tokenofall");
+        assert_eq!((&page["title"], &page["priority"]), (&json!("[#7] disk full on db1"), &json!(5)));
+        assert_eq!(page["sequence_id"], format!("{}-0-12-0", message.about()[0].id));
+        let text = page["message"].as_str().unwrap();
+        assert!(
+            text.starts_with("Shop: ") && text.ends_with(": https://pd.example.com/a/tokenofone"),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn a_post_has_no_link_that_acts() {
+        let mut message = Message { token: None, ..fixture::message() };
+        (message.about_mut()[0].purpose, message.about_mut()[0].answer_url) = (Purpose::Post, None);
+        let post = sent(&message);
+        assert_eq!(post["click"], "https://pd.example.com/i/7?key=abc&x=1");
+        assert!(post["actions"].is_null() && !post.to_string().contains("/a/"), "{post}");
+    }
+
+    #[test]
+    fn a_title_stays_text() {
+        let message = fixture::message_about(vec![fixture::about(7, "=?utf-8?Q?a?=")]);
+        assert_eq!(sent(&message)["title"], format!("=?UTF-8?B?{}?=", BASE64.encode(b"[#7] =?utf-8?Q?a?=")));
+    }
+
+    #[test]
+    fn the_whole_message_fits() {
+        for sign in ["a ", "💥", "\"\\", "<&>"] {
+            for (incidents, token_chars) in [(1, 40), (13, 60), (200, 400), (200, 1_000)] {
+                let mut about = fixture::about(7, &sign.repeat(1000));
+                Arc::make_mut(&mut about.incident).details = Some(format!("{sign}\n").repeat(2000).into());
+                let mut message = fixture::message_about(vec![about; incidents]);
+                message.token = Some("x".repeat(token_chars));
+                let sent = Publication::new("t".repeat(64), &message);
+                let case = format!("{incidents} times {sign}");
+                assert!(sent.apple_bytes() <= APPLE_BYTES_MAX, "{case}: {}", sent.apple_bytes());
+                assert!(sent.message.starts_with("Shop: critical") && sent.click.is_some(), "{case}");
+                assert!(sent.actions.len() == ACTIONS_MAX || token_chars > 100, "{case}");
+                let is_shortest = sent.message.len() <= TEXT_BYTES_MIN;
+                assert!(sent.firebase_bytes() <= FIREBASE_BYTES_MAX || is_shortest, "{case}");
+            }
+        }
+    }
+}
