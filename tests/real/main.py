@@ -5,6 +5,7 @@ import tempfile
 
 import chats
 import clients
+import ntfy
 import senders
 from rig import Rig
 
@@ -13,6 +14,7 @@ RUNS = {
     "alertmanager": senders.alertmanager,
     "zabbix": senders.zabbix,
     "slack-sdk": chats.slack,
+    "ntfy": ntfy.run,
     "pagerduty": clients.python_pagerduty,
     "go-pagerduty": lambda rig: rig.program(f"{clients.GO} pagerduty"),
     "pdjs": lambda rig: rig.program(f"node {clients.PDJS}"),

@@ -18,6 +18,7 @@ public_url = "{URL}"
 html_origin = "https://example.pagerduty.com"
 tls = {{ cert = "cert.pem", key = "key.pem" }}
 deliver.webhook.allow = ["127.0.0.0/8"]
+deliver.ntfy.allow = ["127.0.0.0/8"]
 smtp = {{ listen = "127.0.0.1:2525" }}
 deliver.email = {{ relays = ["smtp://127.0.0.1:25"], from = "pd@pd.test", reply_to = "reply@pd.test" }}
 """
