@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use pd_base::clock::SharedClock;
 use pd_domain::channel::Channel;
 use pd_domain::event::{EventAction, Severity, ellipsis};
@@ -27,6 +28,16 @@ pub struct Destination {
     pub key: Option<String>,
 }
 
+/// Takes events to their receivers.
+#[async_trait]
+pub trait Client: Send + Sync {
+    /// Maximum time of `send`.
+    fn timeout(&self) -> Duration;
+
+    /// `trigger` is the alert's event as it was received, or empty. `None`: there is nothing to send.
+    async fn send(&self, destination: &Destination, event: &QueuedEvent, trigger: &str) -> Option<Outcome>;
+}
+
 #[derive(Debug)]
 pub struct Forwarder {
     receivers: Receivers,
@@ -41,18 +52,15 @@ impl Forwarder {
             mark: format!("{MARK}{installation}"),
         })
     }
+}
 
-    pub fn timeout(&self) -> Duration {
+#[async_trait]
+impl Client for Forwarder {
+    fn timeout(&self) -> Duration {
         self.receivers.timeout()
     }
 
-    /// `trigger` is the alert's event as it was received, or empty. `None`: there is nothing to send.
-    pub async fn send(
-        &self,
-        destination: &Destination,
-        event: &QueuedEvent,
-        trigger: &str,
-    ) -> Option<Outcome> {
+    async fn send(&self, destination: &Destination, event: &QueuedEvent, trigger: &str) -> Option<Outcome> {
         let Destination { to, url, key } = destination;
         let Ok(mut url) = Url::parse(url) else { return Some(permanent("the URL is invalid")) };
         let original: Value = serde_json::from_str(trigger).unwrap_or_default();
@@ -82,7 +90,9 @@ impl Forwarder {
         };
         Some(self.receivers.post(url.as_str(), body.to_string().into_bytes(), authorize).await)
     }
+}
 
+impl Forwarder {
     /// Only known fields are copied: the others may hold the routing key of this installation.
     fn events_v2(&self, event: &QueuedEvent, original: &Value) -> Value {
         let mut body =

@@ -22,7 +22,7 @@ use pd_pipeline::keyring::Keyring;
 use pd_pipeline::notify::transport::Outcome;
 use tokio::sync::watch;
 
-use crate::forward::{Destination, Forwarder};
+use crate::forward::{Client, Destination};
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// Forwards that send at the same time, and requests of each.
@@ -40,7 +40,7 @@ pub struct Forwarding {
     pub state: watch::Receiver<Arc<State>>,
     pub commands: CommandIntake,
     pub events: RawEvents,
-    pub forwarder: Forwarder,
+    pub client: Box<dyn Client>,
     pub keyring: Arc<Keyring>,
     pub node: Arc<str>,
     pub clock: SharedClock,
@@ -97,7 +97,7 @@ impl Forwarding {
 
     /// By then a request that begins now has ended, on any node's clock.
     fn attempt_time(&self) -> Duration {
-        READ_TIMEOUT + self.forwarder.timeout() + CLOCK_SKEW_MAX
+        READ_TIMEOUT + self.client.timeout() + CLOCK_SKEW_MAX
     }
 
     fn may_send(&self, forward: &Forward) -> bool {
@@ -153,7 +153,7 @@ impl Forwarding {
             None => None,
         };
         let body = trigger.map(|it| it.body).unwrap_or_default();
-        match self.forwarder.send(&destination, event, &body).await {
+        match self.client.send(&destination, event, &body).await {
             None => Ok(Done::NotNeeded),
             Some(Outcome::Sent { .. }) => Ok(Done::Sent),
             Some(Outcome::Permanent { reason }) => {

@@ -25,7 +25,8 @@ impl Server {
                 keyring.fingerprint("forward").chars().filter(char::is_ascii_alphanumeric).take(12).collect();
             match Forwarder::new(settings, &installation, Arc::clone(&clock)) {
                 Ok(forwarder) => {
-                    Forwarding { state, commands, events, forwarder, keyring, node, clock, ids }.run().await
+                    let client = Box::new(forwarder);
+                    Forwarding { state, commands, events, client, keyring, node, clock, ids }.run().await
                 }
                 Err(error) => tracing::error!(%error, "this process cannot forward events"),
             }
