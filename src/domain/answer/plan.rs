@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 
-use super::conversation::{About, Conversations, DecidedAnswer, KEPT_MAX, SentMessage};
+use super::conversation::{About, Conversations, DecidedAnswer, Delivery, KEPT_MAX, SentMessage};
 use super::operations::{Changes, effect, may_answer};
 use super::words::{Target, Words, mentions_incident};
 use super::{ANSWER_LIFETIME, Answer, AnswerResult, Choice, Done, Effect, Refusal, Reply, Said, Writer};
@@ -209,7 +209,7 @@ impl<'a> Context<'a> {
         self.methods.contains(&(sent.user, sent.message.contact_method))
     }
 
-    /// What the users of the address were sent before the answer was written, by any channel; the latest first.
+    /// What the users of the address may have got before the answer was written, by any channel; the latest first.
     fn sent_before(&self) -> Vec<Sent<'a>> {
         let users: BTreeSet<_> = self.methods.iter().map(|(user, _)| *user).collect();
         let of_user =
@@ -218,6 +218,7 @@ impl<'a> Context<'a> {
         // Providers give times to the second.
         sent.retain(|it| it.message.at.whole_second() <= self.answer.written_at);
         sent.retain(|it| self.now.since(it.message.at) < ANSWER_LIFETIME);
+        sent.retain(|it| !matches!(it.message.delivery, Delivery::Undelivered(_)));
         sent.sort_by_key(|it| std::cmp::Reverse(it.message.at));
         sent
     }
