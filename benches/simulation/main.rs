@@ -1,6 +1,6 @@
 //! Runs many seeds of the simulation on all cores.
 //!
-//! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|both] [--trace]`
+//! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|answers] [--trace]`
 //! prints seeds per second. If a seed fails, it prints the seed and its trace, and the exit code is 1. `--keep-going`
 //! runs all seeds and names those that failed. `--restored` runs only seeds in which stores are restored. `--mutants
 //! [--only NAME]` searches for a seed that finds each deliberate bug, and prints how many were needed; it needs
@@ -41,7 +41,8 @@ fn main() -> ExitCode {
         Some("safety") => &[Mode::Safety],
         Some("liveness") => &[Mode::Liveness],
         Some("overload") => &[Mode::Overload],
-        _ => &[Mode::Safety, Mode::Liveness],
+        Some("answers") => &[Mode::Answers],
+        _ => &[Mode::Safety, Mode::Liveness, Mode::Answers],
     };
     let from = arguments.number("--from", 1);
     if arguments.has("--trace") {
@@ -57,7 +58,7 @@ fn main() -> ExitCode {
             println!("this build has no deliberate bugs: add `--features mutants`");
             return ExitCode::FAILURE;
         }
-        let all = [Mode::Safety, Mode::Liveness, Mode::Overload];
+        let all = [Mode::Safety, Mode::Liveness, Mode::Overload, Mode::Answers];
         let modes = if arguments.text("--mode").is_some() { modes } else { &all };
         return mutants::search(from, seeds, modes, arguments.text("--only"));
     }
@@ -122,10 +123,13 @@ fn run_seeds(mode: Mode, from: u64, seeds: u64, how: RunOptions) -> bool {
     );
     let each = |total: u64| total as f64 / done;
     println!(
-        "a seed has {:.0} accepted events, {:.0} incidents, {:.0} messages, {:.0} entries, {:.1} processes",
+        "a seed has {:.0} accepted events, {:.0} incidents, {:.0} messages, {:.0} answers, {:.0} forwarded events, \
+         {:.0} entries, {:.1} processes",
         each(sum.events),
         each(sum.incidents),
         each(sum.messages),
+        each(sum.answers),
+        each(sum.forwarded),
         each(sum.entries),
         each(sum.lives)
     );
@@ -142,6 +146,8 @@ fn add(sum: &mut Tally, one: &Tally) {
     sum.events += one.events;
     sum.incidents += one.incidents;
     sum.messages += one.messages;
+    sum.answers += one.answers;
+    sum.forwarded += one.forwarded;
     sum.entries += one.entries;
     sum.lives += one.lives;
     sum.steps += one.steps;

@@ -67,6 +67,38 @@ mutants! {
     MissedRoundsCaughtUp,
     /// Overdue work counts as stalled.
     OverdueByLateness,
+    /// A text counts as written when it is read.
+    LaterMessageAnswered,
+    /// A reply to a certain message is read like any other text.
+    NamedMessageIgnored,
+    /// A message that only informs can be answered.
+    InformingIsAsking,
+    /// A text may be about a message that is known not to have arrived.
+    UndeliveredIsAnswered,
+    /// Whoever has got a message may answer it, whatever their role is by then.
+    RightNotChecked,
+    /// A token still acts after a restore.
+    TokenOutlivesRestore,
+    /// An answer that is read again is decided again.
+    AnswerDecidedAgain,
+    /// An answer that the replica would refuse is confirmed without being stored.
+    IdleAnswerNotStored,
+    /// Only the first of the answers of a poll is stored, and the position moves behind all.
+    PositionSkips,
+    /// Polling stays with its first owner, also when that has ended.
+    PollNeverTakenOver,
+    /// Reports are asked for only in the first seconds after a message.
+    ReportsNotAwaited,
+    /// A report that a message did not arrive is recorded, but its page does not continue.
+    ReportLeadsNowhere,
+    /// An event is forwarded although an earlier one with its key is not recorded as done.
+    ForwardOvertakes,
+    /// A forwarded event of unknown outcome counts as sent.
+    ForwardUnknownIsSent,
+    /// An event is sent to a subscriber before the earlier ones of its incident have ended.
+    EventsOvertake,
+    /// Events that wait for a subscriber are cancelled when their incident is resolved.
+    EventCancelledByResolve,
     /// Truncated slots are not sealed: an append there is reported as successful.
     NoSealOnTruncation,
     /// A door accepts all that its store accepts, however far behind the stages are.

@@ -10,6 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
+use pd_base::mutants::{self, Mutant};
 use pd_domain::command::{Actor, Operation};
 use pd_domain::forward::Forward;
 use pd_domain::forward::queue::{Done, Progress, Queue, QueuedEvent};
@@ -161,6 +162,7 @@ impl Forwarding {
                 Ok(Done::Refused(reason.into()))
             }
             Some(Outcome::Retry { reason, after, .. }) => Err((reason.into(), after.unwrap_or_default())),
+            Some(Outcome::Unknown { .. }) if mutants::is(Mutant::ForwardUnknownIsSent) => Ok(Done::Sent),
             Some(Outcome::Unknown { reason }) => Err((reason.into(), Duration::ZERO)),
         }
     }

@@ -9,20 +9,22 @@ use std::thread;
 
 use pd_base::mutants::{self, Mutant};
 
-use pd_kit::simulation::{Mode, examine, run};
+use pd_kit::simulation::{Mode, Tally, examine, run};
 
+/// Those without answers.
 const MODES: [Mode; 3] = [Mode::Safety, Mode::Liveness, Mode::Overload];
 
-fn assert_clean(seed: u64, mode: Mode) {
+fn assert_clean(seed: u64, mode: Mode) -> Tally {
     println!("seed {seed}, {mode:?} mode");
     let report = examine(seed, mode);
     let found = report.failures.join("\n");
     assert!(report.failures.is_empty(), "{}\nseed {seed}, {mode:?} mode:\n{found}", report.trace);
+    report.tally
 }
 
 #[test]
 fn the_same_seed_gives_the_same_trace() {
-    let [once, twice] = [true, true].map(|traced| run(7, Mode::Safety, traced));
+    let [once, twice] = [true, true].map(|traced| run(7, Mode::Answers, traced));
     assert_eq!(once.trace, twice.trace);
     let [untraced, other] = [7, 8].map(|seed| run(seed, Mode::Overload, false).hash);
     assert_eq!(untraced, run(7, Mode::Overload, true).hash);
@@ -32,7 +34,14 @@ fn the_same_seed_gives_the_same_trace() {
 #[test]
 fn the_seed_of_this_run_is_clean() {
     let seed = pd_kit::rig::rng::seed("simulation");
-    MODES.into_iter().for_each(|mode| assert_clean(seed, mode));
+    for mode in MODES {
+        assert_clean(seed, mode);
+    }
+}
+
+#[test]
+fn the_seed_of_this_run_is_clean_with_answers() {
+    println!("{:?}", assert_clean(pd_kit::rig::rng::seed("simulation"), Mode::Answers));
 }
 
 /// How many other seeds are tried if a bug's own seed does not find it.
@@ -63,6 +72,22 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::RetryWithoutBudget, 1, Mode::Overload),
     (Mutant::MissedRoundsCaughtUp, 1, Mode::Overload),
     (Mutant::OverdueByLateness, 1, Mode::Overload),
+    (Mutant::LaterMessageAnswered, 1, Mode::Answers),
+    (Mutant::NamedMessageIgnored, 1, Mode::Answers),
+    (Mutant::InformingIsAsking, 1, Mode::Answers),
+    (Mutant::UndeliveredIsAnswered, 1, Mode::Answers),
+    (Mutant::RightNotChecked, 1, Mode::Answers),
+    (Mutant::TokenOutlivesRestore, 1, Mode::Answers),
+    (Mutant::AnswerDecidedAgain, 1, Mode::Answers),
+    (Mutant::IdleAnswerNotStored, 1, Mode::Answers),
+    (Mutant::PositionSkips, 1, Mode::Answers),
+    (Mutant::PollNeverTakenOver, 1, Mode::Answers),
+    (Mutant::ReportsNotAwaited, 1, Mode::Answers),
+    (Mutant::ReportLeadsNowhere, 1, Mode::Answers),
+    (Mutant::ForwardOvertakes, 1, Mode::Answers),
+    (Mutant::ForwardUnknownIsSent, 1, Mode::Answers),
+    (Mutant::EventsOvertake, 1, Mode::Answers),
+    (Mutant::EventCancelledByResolve, 1, Mode::Answers),
 ];
 
 /// Bugs found by unit tests instead: those below the trait for journals, which the simulation replaces, those that need
@@ -83,8 +108,9 @@ fn deliberate_bugs_are_found() {
             let finds = |(seed, mode): &(u64, Mode)| !run(*seed, *mode, false).failures.is_empty();
             if !finds(&(*seed, *mode)) {
                 // A change of the program can change what a seed does: another seed that finds the bug is printed.
-                let near = (1..OTHER_SEEDS).flat_map(|seed| MODES.map(|mode| (seed, mode)));
-                match near.into_iter().find(finds) {
+                let modes = if *mode == Mode::Answers { &[Mode::Answers][..] } else { &MODES };
+                let seeds = 1..OTHER_SEEDS * (MODES.len() / modes.len()) as u64;
+                match seeds.flat_map(|seed| modes.iter().map(move |mode| (seed, *mode))).find(finds) {
                     Some((seed, mode)) => println!("{mutant:?}: now found by {seed}, {mode:?}"),
                     None => missed.lock().unwrap().push(format!("{mutant:?}: {}", mutant.says())),
                 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
+use pd_base::mutants::{self, Mutant};
 use pd_base::mutex::Mutex;
 use pd_channels::answers::Received;
 use pd_channels::check_address;
@@ -82,14 +83,17 @@ impl Intake {
                 Ok(self.keyring.read_answer(token).map_or(Handled::InvalidToken, Handled::Asked))
             }
             Received::Text { id, channel, from, text, written_at, reply_to } => {
-                let written_at = written_at.unwrap_or_else(|| self.clock.now());
+                let written_at = written_at
+                    .filter(|_| !mutants::is(Mutant::LaterMessageAnswered))
+                    .unwrap_or_else(|| self.clock.now());
                 let (address, text) = (self.address(*channel, from), own_words(text));
                 // What strangers chat about is not stored.
                 if Words::parse(&text).is_none() && address.contact_methods(&self.state()).is_empty() {
                     return Ok(Handled::Silent);
                 }
                 self.wait_for_messages().await?;
-                let from = Writer::Address { address, reply_to: reply_to.as_deref().map(Arc::from) };
+                let reply_to = reply_to.as_deref().filter(|_| !mutants::is(Mutant::NamedMessageIgnored));
+                let from = Writer::Address { address, reply_to: reply_to.map(Arc::from) };
                 let answer = Answer { id: Some(hashed(id)), from, written_at, said: Said::Text(text.into()) };
                 self.submit(answer).await.map(Handled::Decided)
             }
@@ -147,7 +151,7 @@ impl Intake {
         // Polling reads answers again and again, and an idle server writes nothing.
         let known = plan(&state, &state.conversations, &answer, self.clock.now());
         drop(state);
-        if !known.is_new {
+        if !known.is_new || (known.operation.is_none() && mutants::is(Mutant::IdleAnswerNotStored)) {
             return Ok(known.result);
         }
         let command = Operation::ReceiveAnswer(Box::new(answer));

@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use pd_base::backoff::Backoff;
 use pd_base::ids::SharedIds;
+use pd_base::mutants::{self, Mutant};
 use pd_channels::answers::{Awaited, AwaitedMessage, Polled, Received};
 use pd_domain::answer::conversation::{Conversations, Delivery, SentMessage};
 use pd_domain::answer::poll::PollChange;
@@ -107,7 +108,9 @@ impl Polling {
         while self.owner(name) != Some(peers.process) {
             self.intake.clock.sleep(LOOK_EVERY + self.ids.jitter(LOOK_EVERY)).await;
             let from = self.owner(name);
-            if from.is_some_and(|owner| owner == peers.process || (peers.is_running)(owner)) {
+            if from.is_some_and(|owner| {
+                owner == peers.process || (peers.is_running)(owner) || mutants::is(Mutant::PollNeverTakenOver)
+            }) {
                 backoff.reset();
                 continue;
             }
@@ -139,12 +142,13 @@ impl Polling {
             Some(AwaitedMessage { channel, receipt: Arc::clone(receipt), token, sent_at })
         };
         let all = earlier.as_ref().unwrap_or(&state.conversations);
-        all.recent(self.intake.clock.now(), REPORT_TIMEOUT).filter_map(awaited).collect()
+        let time = if mutants::is(Mutant::ReportsNotAwaited) { 10 * LOOK_EVERY } else { REPORT_TIMEOUT };
+        all.recent(self.intake.clock.now(), time).filter_map(awaited).collect()
     }
 
     /// Returns false if one could not be stored that the provider returns again.
     async fn handle_all(&self, provider: &dyn Polled, all: &[Received], comes_again: bool) -> bool {
-        for received in all {
+        for received in all.iter().take(if mutants::is(Mutant::PositionSkips) { 1 } else { all.len() }) {
             let said = match self.store(received).await {
                 // A text is read again by us; a button is pressed again by somebody who waits.
                 Some(Handled::Decided(AnswerResult { reply: Reply::Repeated, .. }))

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -57,10 +58,12 @@ impl AnswerGrant {
     /// # Errors
     /// It acts no more.
     pub fn owner<'a>(&self, state: &'a State, now: Timestamp) -> Result<&'a Arc<User>, Refusal> {
-        if self.epoch.is_some_and(|epoch| epoch != state.epoch()) {
+        let ends = !mutants::is(Mutant::TokenOutlivesRestore);
+        if ends && self.epoch.is_some_and(|epoch| epoch != state.epoch()) {
             return Err(Refusal::OtherEpoch);
         }
-        if now.since(self.sent_at) >= ANSWER_LIFETIME || state.links_revoked_at.whole_second() >= self.sent_at
+        if now.since(self.sent_at) >= ANSWER_LIFETIME
+            || (ends && state.links_revoked_at.whole_second() >= self.sent_at)
         {
             return Err(Refusal::Expired);
         }

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use pd_base::mutants::{self, Mutant};
+
 use super::{Choice, Done};
 use crate::access::Access;
 use crate::command::{IncidentChange, Operation, StatusChange};
@@ -21,6 +23,7 @@ pub fn may_answer(user: &User, incident: &Incident) -> bool {
         || is_assigned(user.id, incident)
         || incident.responders.iter().any(|it| it.user == user.id && it.reply != Reply::Cancelled)
         || incident.status_changed_by == Agent::User(user.id)
+        || mutants::is(Mutant::RightNotChecked)
 }
 
 /// Whether nobody else has acknowledged an open incident. To snooze or escalate it would end their acknowledgement.

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use super::conversation::{About, Conversations, DecidedAnswer, Delivery, KEPT_MAX, SentMessage};
@@ -87,7 +88,7 @@ pub fn plan(state: &State, conversations: &Conversations, answer: &Answer, now: 
 
 impl<'a> Context<'a> {
     fn earlier_result(&self) -> Option<AnswerResult> {
-        let id = self.answer.id.as_ref()?;
+        let id = self.answer.id.as_ref().filter(|_| !mutants::is(Mutant::AnswerDecidedAgain))?;
         let user = self.methods.first().map(|(user, _)| *user);
         let writers = self.methods.iter().map(|(user, _)| Some(*user)).chain([None]);
         let mut decided = writers.flat_map(|user| self.conversations.answers_of(user));
@@ -218,7 +219,10 @@ impl<'a> Context<'a> {
         // Providers give times to the second.
         sent.retain(|it| it.message.at.whole_second() <= self.answer.written_at);
         sent.retain(|it| self.now.since(it.message.at) < ANSWER_LIFETIME);
-        sent.retain(|it| !matches!(it.message.delivery, Delivery::Undelivered(_)));
+        sent.retain(|it| {
+            !matches!(it.message.delivery, Delivery::Undelivered(_))
+                || mutants::is(Mutant::UndeliveredIsAnswered)
+        });
         sent.sort_by_key(|it| std::cmp::Reverse(it.message.at));
         sent
     }

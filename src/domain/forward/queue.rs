@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use imbl::OrdMap;
+use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -105,7 +106,7 @@ impl Queue {
         let mut seen = BTreeSet::new();
         self.events
             .iter()
-            .filter(move |(_, it)| seen.insert(it.dedup_key.clone()))
+            .filter(move |(_, it)| seen.insert(it.dedup_key.clone()) || mutants::is(Mutant::ForwardOvertakes))
             .map(|(number, it)| (*number, Arc::clone(it)))
     }
 

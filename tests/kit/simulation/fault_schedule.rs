@@ -26,8 +26,6 @@ const OUTAGE_CHECKS_MAX: u32 = 60;
 /// Number of checks for which the next append of a process is awaited, to freeze it there.
 const APPEND_CHECKS_MAX: u32 = 80;
 
-pub(super) const CHANNELS: [Channel; 4] = [Channel::Email, Channel::Webhook, Channel::Sms, Channel::Console];
-
 /// Starts missing processes, as a supervisor does.
 pub(super) async fn supervise(town: Arc<SimulationRun>, machine: usize) {
     let chance = town.chance.fork();
@@ -57,7 +55,7 @@ pub(super) async fn run(town: Arc<SimulationRun>) {
         let trouble = *chance.pick(&town.plan.fault_kinds);
         tokio::spawn(inject(Arc::clone(&town), trouble, chance.fork()));
     }
-    if town.plan.mode == Mode::Liveness {
+    if town.plan.mode != Mode::Safety {
         town.clock.sleep(town.plan.heals_at.saturating_sub(town.elapsed())).await;
         heal(&town, &chance);
     }
@@ -126,10 +124,11 @@ async fn inject(town: Arc<SimulationRun>, trouble: FaultKind, chance: Rng) {
             time.set_offset(off);
         }
         FaultKind::Provider => {
-            let channel = *chance.pick(&CHANNELS);
+            let channel = *chance.pick(town.plan.channels());
             let mood = ProviderFaults {
                 refuses: chance.below(400),
-                rejects: chance.below(100),
+                // Its subscription would be disabled, and rightly lose events.
+                rejects: if channel == Channel::Subscription { 0 } else { chance.below(100) },
                 hangs: chance.below(250),
                 drops_reply: chance.below(250),
                 longest_ms: 100 + chance.below(9000),
@@ -294,8 +293,8 @@ pub(super) fn heal(town: &SimulationRun, chance: &Rng) {
             None => life.gate.freeze(false),
         }
     }
-    for channel in CHANNELS {
-        town.set_provider_faults(channel, ProviderFaults::default());
+    for channel in town.plan.channels() {
+        town.set_provider_faults(*channel, ProviderFaults::default());
     }
     town.archive.fail_with(None);
 }

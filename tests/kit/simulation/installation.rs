@@ -7,24 +7,31 @@ use std::time::Duration;
 
 use pd_base::ids::Ids as _;
 use pd_base::time::Timestamp;
+use pd_channels::{ContactAddress, check_address};
 use pd_domain::command::{
     Actor, Bootstrap, Command, CommandOutput, CommandResult, EscalationRuleFields, NewContactMethod,
     NewIntegration, NewUser, NotificationRuleFields, Operation, PolicyChange, ServiceChange,
 };
+use pd_domain::format;
+use pd_domain::forward::{Forward, Receiver};
 use pd_domain::id::{ContactMethodId, IdKey, ObjectId, PolicyId, ServiceId, UserId};
+use pd_domain::incident_event::EventType;
 use pd_domain::incidents::decide::decide;
 use pd_domain::incidents::fact::Fact;
 use pd_domain::incidents::input::Input;
-use pd_domain::incidents::state::State;
+use pd_domain::incidents::state::{State, StoredObject};
 use pd_domain::policy::{Strategy, Target};
 use pd_domain::sealed::SealedKey;
 use pd_domain::service::{RoutingKey, UrgencyRule};
+use pd_domain::subscriber::Endpoint;
 use pd_domain::user::{Channel, Occasion, Role, Urgency};
+use pd_domain::webhook::{Scope, WebhookSubscription};
 use pd_pipeline::keyring::Keyring;
 use pd_pipeline::stage::{Body, FORMAT};
 use pd_store::journal::Entry;
 use uuid::Uuid;
 
+use super::plan::Mode;
 use super::rng::Rng;
 
 /// When every run starts: 2026-01-01T00:00:00Z.
@@ -35,20 +42,34 @@ pub(super) struct Installation {
     pub(super) entry: Entry,
     /// The routing keys of the services' integrations.
     pub(super) keys: Vec<RoutingKey>,
-    pub(super) keyring: Arc<Keyring>,
+}
+
+/// In the mode with answers: users who are paged and answer by text, and one who gets only status updates.
+pub(super) const PAGED: [&str; 3] = ["ann", "bob", "cyd"];
+pub(super) const BYSTANDER: &str = "eve";
+
+pub(super) fn keyring() -> Arc<Keyring> {
+    static MADE: OnceLock<Arc<Keyring>> = OnceLock::new();
+    Arc::clone(MADE.get_or_init(|| Arc::new(Keyring::new([7; 32]))))
 }
 
 /// Created once per process.
-pub(super) fn installation() -> &'static Installation {
-    static MADE: OnceLock<Installation> = OnceLock::new();
-    MADE.get_or_init(|| InstallationBuilder::new().build())
+pub(super) fn installation(mode: Mode) -> &'static Installation {
+    static FIRST_FORMAT: OnceLock<Installation> = OnceLock::new();
+    static WITH_ANSWERS: OnceLock<Installation> = OnceLock::new();
+    match mode {
+        Mode::Safety | Mode::Liveness | Mode::Overload => {
+            FIRST_FORMAT.get_or_init(|| InstallationBuilder::new().in_first_format())
+        }
+        Mode::Answers => WITH_ANSWERS.get_or_init(|| InstallationBuilder::new().with_answers()),
+    }
 }
 
 struct InstallationBuilder {
     state: State,
     facts: Vec<Fact>,
     chance: Rng,
-    keyring: Keyring,
+    keyring: Arc<Keyring>,
     keys: Vec<RoutingKey>,
     commands: u128,
 }
@@ -59,13 +80,14 @@ impl InstallationBuilder {
             state: State::default(),
             facts: Vec::new(),
             chance: Rng::new(0),
-            keyring: Keyring::new([7; 32]),
+            keyring: keyring(),
             keys: Vec::new(),
             commands: 0,
         }
     }
 
-    fn build(mut self) -> Installation {
+    /// Returns the first user.
+    fn bootstrap(&mut self) -> UserId {
         let key = self.keyring.new_user_key(&self.chance);
         let user = self.new_user(&key, "owner");
         let founding = Bootstrap {
@@ -75,7 +97,11 @@ impl InstallationBuilder {
             routing_key: self.next_key(),
             token_sha256: "0".repeat(64).into(),
         };
-        let owner = UserId::from(self.create(Operation::Bootstrap(Box::new(founding))));
+        UserId::from(self.create(Operation::Bootstrap(Box::new(founding))))
+    }
+
+    fn in_first_format(mut self) -> Installation {
+        let owner = self.bootstrap();
         let ann = self.user("ann", &[(Channel::Email, 0), (Channel::Webhook, 30)]);
         let bob = self.user("bob", &[(Channel::Webhook, 0)]);
         let cyd = self.user("cyd", &[(Channel::Email, 0)]);
@@ -89,6 +115,46 @@ impl InstallationBuilder {
         self.service("mail", short, None, Some(seconds(200)));
         let gap = self.policy("gap", 2, &[(30, &[dan]), (50, &[eve, owner])]);
         self.service("wiki", gap, Some(seconds(60)), None);
+        self.build()
+    }
+
+    fn with_answers(mut self) -> Installation {
+        self.bootstrap();
+        self.execute(Operation::EnableFormat { format: format::NEWEST });
+        let ann = self.user_without_mail(PAGED[0], &[(Channel::Sms, 0), (Channel::Telegram, 50)]);
+        let bob = self.user_without_mail(PAGED[1], &[(Channel::Telegram, 0)]);
+        let cyd = self.user_without_mail(PAGED[2], &[(Channel::Sms, 0)]);
+        let dan = self.user("dan", &[]);
+        self.user_without_mail(BYSTANDER, &[(Channel::Sms, 0)]);
+        let seconds = Duration::from_secs;
+        let alone = self.policy("alone", 0, &[(60, &[cyd])]);
+        self.service("wiki", alone, Some(seconds(60)), None);
+        let short = self.policy("short", 0, &[(40, &[bob]), (40, &[dan, ann])]);
+        self.service("mail", short, None, Some(seconds(200)));
+        let long = self.policy("long", 1, &[(60, &[ann]), (45, &[bob, cyd])]);
+        let service = self.service("shop", long, Some(seconds(100)), None);
+        // The first service pages only the console. Its events go to the one that forwards them instead.
+        self.keys[0] = self.keys[self.keys.len() - 1];
+        let (id, created_at) = (ObjectId::FIRST, START);
+        // Only one: the rounds of several would be woken in an order that no seed decides.
+        let endpoint = self.endpoint("https://old.example.org/events");
+        let forward = Forward { id, name: "old".into(), service, to: Receiver::Url, endpoint, created_at };
+        self.execute(Operation::Save { id: None, object: forward.stored() });
+        let subscription = WebhookSubscription {
+            id,
+            description: "all".into(),
+            events: [EventType::Triggered, EventType::Acknowledged, EventType::Resolved]
+                .map(|it| it.name().into())
+                .into(),
+            scope: Scope::Account,
+            endpoint: self.endpoint("https://hooks.example.org/all"),
+            created_at,
+        };
+        self.execute(Operation::Save { id: None, object: Box::new(StoredObject::Webhook(subscription)) });
+        self.build()
+    }
+
+    fn build(self) -> Installation {
         let body = Body { cursors: Vec::new(), dropped: Vec::new(), facts: self.facts };
         let entry = Entry {
             id: self.chance.uuid(START),
@@ -97,10 +163,17 @@ impl InstallationBuilder {
             format: FORMAT,
             body: body.encode(),
         };
-        Installation { entry, keys: self.keys, keyring: Arc::new(self.keyring) }
+        Installation { entry, keys: self.keys }
     }
 
     fn create(&mut self, ask: Operation) -> ObjectId {
+        match self.execute(ask) {
+            CommandOutput::Object(object) => object,
+            other => panic!("nothing was created: {other:?}"),
+        }
+    }
+
+    fn execute(&mut self, ask: Operation) -> CommandOutput {
         self.commands += 1;
         let id = Uuid::from_u128(self.commands);
         let actor = Actor { user: None, token: None };
@@ -109,7 +182,7 @@ impl InstallationBuilder {
         self.state = decision.state;
         self.facts.extend(decision.facts);
         match &self.state.command_results[&id] {
-            CommandResult::Done(CommandOutput::Object(object)) => *object,
+            CommandResult::Done(output) => output.clone(),
             other => panic!("the installation is not valid: {other:?}"),
         }
     }
@@ -150,18 +223,45 @@ impl InstallationBuilder {
         user
     }
 
+    /// A user who has only the contact methods of these rules.
+    fn user_without_mail(&mut self, name: &str, rules: &[(Channel, u64)]) -> UserId {
+        let user = self.user(name, rules);
+        let id = self.state.users[&user].contact_methods[0].id;
+        self.execute(Operation::DeleteContactMethod { user, id });
+        user
+    }
+
+    fn endpoint(&self, url: &str) -> Endpoint {
+        let key = self.keyring.new_user_key(&self.chance);
+        let address = self.keyring.seal(&key, url, &self.chance).expect("the key is our own");
+        let headers = Vec::new();
+        Endpoint {
+            key,
+            address,
+            headers,
+            secret: None,
+            active: true,
+            failures: 0,
+            disabled_until: None,
+            pings: 0,
+        }
+    }
+
     fn method(&mut self, user: UserId, name: &str, channel: Channel) -> ContactMethodId {
         let key = self.state.users[&user].key.clone();
         let address = match channel {
             Channel::Webhook => format!("https://{name}.example.org/hook"),
             Channel::Email => format!("{name}@pager.example.org"),
-            _ => format!("+1555{}", name.len()),
+            Channel::Telegram => format!("1234567{}", self.commands),
+            _ => format!("+1415555{:04}", self.commands),
         };
+        let ContactAddress { address, country_code, .. } =
+            check_address(channel, &address, None).expect("it is valid");
         let method = NewContactMethod {
             channel,
             label: name.into(),
             address: self.keyring.seal(&key, &address, &self.chance).expect("the key is our own"),
-            country_code: None,
+            country_code,
             send_short_email: false,
             secret: None,
         };
@@ -184,7 +284,13 @@ impl InstallationBuilder {
         }))))
     }
 
-    fn service(&mut self, name: &str, policy: PolicyId, ack: Option<Duration>, auto: Option<Duration>) {
+    fn service(
+        &mut self,
+        name: &str,
+        policy: PolicyId,
+        ack: Option<Duration>,
+        auto: Option<Duration>,
+    ) -> ServiceId {
         let service = ServiceId::from(self.create(Operation::CreateService(Box::new(ServiceChange {
             name: Some(name.into()),
             escalation_policy: Some(policy),
@@ -201,6 +307,7 @@ impl InstallationBuilder {
             setup: Default::default(),
         };
         self.create(Operation::CreateIntegration { service, integration: Box::new(integration) });
+        service
     }
 
     fn next_key(&mut self) -> RoutingKey {

@@ -2,17 +2,21 @@
 //! and one seed, while everything around them fails in the ways it can, and checks that read the journals themselves.
 //!
 //! Reading order: `plan`, what a seed decides; `simulation_run`, the parts of a run; `process`, a process from
-//! start to end; `fault_schedule`, `damage`, `restoring` and `overload`, the failures; `monitoring`,
-//! `responders` and `providers`, the outside world; `check`, what must hold; `trace`, who did what.
+//! start to end, and `way_back`, what it runs beside its stages; `fault_schedule`, `damage`, `restoring` and `overload`,
+//! the failures; `monitoring`, `responders`, `people`, `administrator`, `providers` and `messengers`, the outside world;
+//! `check`, what must hold; `trace`, who did what.
 
+mod administrator;
 mod check;
 mod clock;
 mod damage;
 mod fault_schedule;
 mod gate;
 mod installation;
+mod messengers;
 mod monitoring;
 mod overload;
+mod people;
 mod plan;
 mod process;
 mod providers;
@@ -23,6 +27,7 @@ mod simulation_run;
 mod store_faults;
 mod trace;
 mod wake_order;
+mod way_back;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,6 +60,10 @@ pub struct Tally {
     pub incidents: u64,
     /// Messages that providers accepted.
     pub messages: u64,
+    /// Answers that were decided.
+    pub answers: u64,
+    /// Events that the receiver of the forward took.
+    pub forwarded: u64,
     /// Journal entries of both stages.
     pub entries: u64,
     /// Processes that were started.
@@ -108,6 +117,9 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         tokio::spawn(overload::run(Arc::clone(&town)));
     } else {
         tokio::spawn(fault_schedule::run(Arc::clone(&town)));
+    }
+    if mode == Mode::Answers {
+        tokio::spawn(administrator::run(Arc::clone(&town)));
     }
     tokio::spawn(restoring::run(Arc::clone(&town)));
     let mut looks = 0u64;

@@ -40,7 +40,7 @@ struct MonitoredCheck {
 /// Sends events until the plan ends them.
 pub(super) async fn send_events(town: Arc<SimulationRun>, number: usize) {
     let chance = town.chance.fork();
-    let routing_key = installation().keys[chance.index(installation().keys.len())];
+    let routing_key = *chance.pick(&installation(town.plan.mode).keys);
     let mut keys: Vec<_> = (0..1 + chance.below(4))
         .map(|n| MonitoredCheck { name: format!("m{number}-{n}"), failing: false })
         .collect();

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::fault_schedule::{CHANNELS, freeze_for, heal};
+use super::fault_schedule::{freeze_for, heal};
 use super::providers::ProviderFaults;
 use super::simulation_run::{SimulationRun, machine_name};
 use super::store_faults::FaultRates;
@@ -27,7 +27,7 @@ pub(super) async fn run(town: Arc<SimulationRun>) {
         town.stage_store_faults.set_rates(machine, climate);
     }
     town.clock.sleep(chance.millis(5_000, 20_000)).await;
-    let channel = *chance.pick(&CHANNELS);
+    let channel = *chance.pick(town.plan.channels());
     // Not all: after that many failures in a row the channel's circuit breaker would open.
     let refuses = 500 + chance.below(300);
     let mood = ProviderFaults { refuses, longest_ms: 100 + chance.below(2_000), ..ProviderFaults::default() };

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pd_domain::user::Channel;
 use pd_pipeline::purge;
 
 use super::overload;
@@ -17,6 +18,9 @@ pub enum Mode {
     /// For a while everything is slow, the load is high, a provider refuses many messages, and a process is frozen.
     /// Overload protection must keep its promises; then as for liveness.
     Overload,
+    /// As for liveness, in the newest format: people answer, messages are reported as undelivered, providers are polled,
+    /// and events go to a forward and a subscription. The stores may be restored before everything works again.
+    Answers,
 }
 
 /// A kind of fault.
@@ -76,9 +80,10 @@ pub(super) struct Restore {
 }
 
 impl Restore {
-    fn new(chance: &Rng) -> Self {
-        let copied_at = Duration::from_secs(40 + chance.below(360));
-        let lost = chance.millis(10_000, 120_000);
+    /// The backup is taken within so many seconds, and a third of that time may be lost.
+    fn new(chance: &Rng, within: u64) -> Self {
+        let copied_at = Duration::from_secs(40 + chance.below(within));
+        let lost = chance.millis(10_000, within * 1000 / 3);
         let goes_on = chance.permille(600).then(|| chance.millis(1_000, 30_000));
         Self { copied_at, lost_period: lost, keep_running_for: goes_on }
     }
@@ -134,9 +139,15 @@ impl Plan {
             Mode::Safety => (seconds(570), seconds(600), seconds(600)),
             Mode::Liveness => (seconds(400), seconds(340), seconds(600)),
             Mode::Overload => (seconds(300), seconds(240), seconds(450)),
+            Mode::Answers => (seconds(300), seconds(250), seconds(450)),
         };
-        // About two hundred events, however many monitoring systems there are.
-        let event_pause = events_until * u32::try_from(monitors).unwrap_or(1) / 200;
+        if mode == Mode::Answers {
+            // Each of its many providers is to fail now and then.
+            troubles.extend([FaultKind::Provider; 2]);
+        }
+        // About so many events, however many monitoring systems there are.
+        let events = if mode == Mode::Answers { 100 } else { 200 };
+        let event_pause = events_until * u32::try_from(monitors).unwrap_or(1) / events;
         Self {
             mode,
             machines: 3,
@@ -144,7 +155,7 @@ impl Plan {
             fault_interval: seconds(5 + chance.below(40)),
             monitors,
             event_pause,
-            responder_permille: 100 + chance.below(500),
+            responder_permille: if mode == Mode::Answers { 50 } else { 100 + chance.below(500) },
             purge: purge::Settings {
                 journal: seconds(10 + chance.below(40)),
                 incidents: seconds(40 + chance.below(120)),
@@ -156,7 +167,11 @@ impl Plan {
                 expiry_every: seconds(60),
                 ..purge::Settings::default()
             },
-            restore: (mode == Mode::Safety && chance.permille(150)).then(|| Restore::new(chance)),
+            restore: match mode {
+                Mode::Safety => chance.permille(150).then(|| Restore::new(chance, 360)),
+                Mode::Answers => chance.permille(300).then(|| Restore::new(chance, 120)),
+                Mode::Liveness | Mode::Overload => None,
+            },
             segment: *chance.pick(&[16, 32, 64, 256]),
             lost_machine: (mode == Mode::Liveness && chance.permille(300))
                 .then(|| LostMachine { machine: chance.index(3), frozen: chance.permille(500) }),
@@ -177,6 +192,18 @@ impl Plan {
     #[expect(clippy::unused_self, reason = "beside the offset")]
     pub(super) fn drift(&self, chance: &Rng) -> i64 {
         i64::try_from(chance.below(101)).unwrap_or(0) - 50
+    }
+
+    /// The channels that have providers.
+    pub(super) fn channels(&self) -> &'static [Channel] {
+        match self.mode {
+            Mode::Safety | Mode::Liveness | Mode::Overload => {
+                &[Channel::Email, Channel::Webhook, Channel::Sms, Channel::Console]
+            }
+            Mode::Answers => {
+                &[Channel::Email, Channel::Sms, Channel::Telegram, Channel::Subscription, Channel::Console]
+            }
+        }
     }
 
     pub(super) fn clocks_in_bounds(&self) -> bool {

@@ -35,10 +35,11 @@ use uuid::Uuid;
 
 use super::clock::ProcessClock;
 use super::gate::Gate;
-use super::installation::installation;
+use super::installation::keyring;
 use super::plan::Mode;
 use super::providers::Provider;
 use super::simulation_run::{Door, Process, SimulationRun, StageHandles, machine_name};
+use super::way_back;
 
 /// As in the server.
 const SEND_DRAIN: Duration = Duration::from_secs(45);
@@ -217,12 +218,15 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         process: world.process,
         clock: Arc::clone(&world.clock),
         ids: Arc::clone(&world.ids),
-        keyring: Arc::clone(&installation().keyring),
+        keyring: keyring(),
         links: Links::new("https://pd.example.org"),
         incidents: Arc::new(move || Arc::clone(&state.borrow())),
-        transports: [Channel::Email, Channel::Webhook, Channel::Sms, Channel::Console]
-            .map(|channel| (channel, provider(&town, machine, &life, &world, channel)))
-            .into(),
+        transports: town
+            .plan
+            .channels()
+            .iter()
+            .map(|channel| (*channel, provider(&town, machine, &life, &world, *channel)))
+            .collect(),
     });
     let (notify_loop, notify) = Loop::with_replica(
         Notify::new(sender, incidents_bell.clone(), epoch).with_peers(DEFER_FOR),
@@ -235,7 +239,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     let view = StageHandles { incidents: incidents.clone(), notify: notify.clone() };
     town.machine(machine, |at| {
         if let Some(life) = &mut at.process {
-            life.stages = Some(view);
+            life.stages = Some(view.clone());
         }
     });
     let (_publish_closed, closed) = watch::channel(None);
@@ -283,7 +287,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         |job| Box::new(ObservedJob { job, town: Arc::clone(&town), process: world.process }) as Box<dyn Job>;
     let jobs = match town.plan.mode {
         Mode::Overload => jobs.into_iter().map(watch).collect(),
-        Mode::Safety | Mode::Liveness => jobs,
+        Mode::Safety | Mode::Liveness | Mode::Answers => jobs,
     };
     parts.push(TaskKind::Work, async {
         pacer.run(jobs).await;
@@ -299,8 +303,13 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
     let door = Door {
         events: ingest::router(EventIntake::new(door_parts, events, of_events, limits)),
         commands: asking,
+        stages: view,
+        clock: Arc::clone(&world.clock),
         gate: life.gate.clone(),
     };
+    if town.plan.mode == Mode::Answers {
+        way_back::start(&town, machine, &life, &door, Arc::clone(&world.doors));
+    }
     town.trace.log(machine_name(machine), "serves", || "serves".to_owned());
     let put = |door: Option<Door>| {
         town.machine(machine, |at| {

@@ -13,8 +13,8 @@ use uuid::Uuid;
 
 use super::gate::Gate;
 use super::plan::Mode;
-use super::responders;
 use super::simulation_run::{SimulationRun, machine_name};
+use super::{people, responders};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -143,6 +143,10 @@ async fn deliver(
         _ => {
             town.check(|check, trace| check.check_accepted(trace, process, channel, &message));
             responders::on_message(&town, &chance, channel, &message);
+            let receipt = match town.plan.mode {
+                Mode::Answers => people::on_message(&town, &chance, channel, &message),
+                Mode::Safety | Mode::Liveness | Mode::Overload => "taken".to_owned(),
+            };
             if kind == 3 {
                 say("took, but its answer is lost:");
                 if chance.permille(500) {
@@ -152,7 +156,7 @@ async fn deliver(
                     return;
                 }
             } else {
-                Outcome::Sent { receipt: "taken".into() }
+                Outcome::Sent { receipt }
             }
         }
     };

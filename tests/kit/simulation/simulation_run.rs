@@ -18,6 +18,7 @@ use super::check::Checker;
 use super::clock::MachineClock;
 use super::gate::Gate;
 use super::installation::START;
+use super::messengers::Messengers;
 use super::plan::Plan;
 use super::providers::ProviderFaults;
 use super::rng::Rng;
@@ -43,6 +44,7 @@ pub(super) struct SimulationRun {
     pub(super) wake_order: WakeOrder,
     machines: Mutex<Vec<Machine>>,
     provider_faults: Mutex<BTreeMap<Channel, ProviderFaults>>,
+    messengers: Mutex<Messengers>,
     start_policy: Mutex<StartPolicy>,
     check: Mutex<Checker>,
 }
@@ -84,6 +86,8 @@ pub(super) struct Process {
 pub(super) struct Door {
     pub(super) events: axum::Router,
     pub(super) commands: CommandIntake,
+    pub(super) stages: StageHandles,
+    pub(super) clock: SharedClock,
     pub(super) gate: Gate,
 }
 
@@ -125,6 +129,7 @@ impl SimulationRun {
             wake_order: WakeOrder::default(),
             machines,
             provider_faults: Mutex::default(),
+            messengers: Mutex::default(),
             start_policy: Mutex::default(),
             check,
         })
@@ -180,6 +185,10 @@ impl SimulationRun {
 
     pub(super) fn set_provider_faults(&self, channel: Channel, mood: ProviderFaults) {
         lock(&self.provider_faults).insert(channel, mood);
+    }
+
+    pub(super) fn messengers(&self) -> MutexGuard<'_, Messengers> {
+        lock(&self.messengers)
     }
 
     /// Reads what is new in the journals, and then runs `with` on the checks.

@@ -25,7 +25,24 @@ struct Inner {
     waiting: BTreeMap<u64, oneshot::Sender<()>>,
 }
 
+/// The place of one task that waits again and again.
+#[derive(Clone, Debug)]
+pub(super) struct Turn {
+    order: WakeOrder,
+    ticket: u64,
+}
+
+impl Turn {
+    pub(super) async fn wait(&self) {
+        self.order.wait_turn(self.ticket).await;
+    }
+}
+
 impl WakeOrder {
+    pub(super) fn turn(&self) -> Turn {
+        Turn { order: self.clone(), ticket: self.ticket() }
+    }
+
     /// A place in the order; to be taken before waiting for the channel.
     pub(super) fn ticket(&self) -> u64 {
         let mut inner = self.lock();

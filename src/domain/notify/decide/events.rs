@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use pd_base::mutants::{self, Mutant};
+
 use super::Draft;
 use super::outcomes::failed;
 use crate::id::{IncidentNumber, ObjectId, RecipientId};
@@ -35,7 +37,7 @@ impl Draft {
         let contact = contact(to);
         let queue = self.state.queues.get(&(contact.channel, contact.id));
         let waiting = queue.map_or(0, |queue| queue.ordinary.waiting.len());
-        let is_next = self.events_to(number, to).next().is_none();
+        let is_next = self.events_to(number, to).next().is_none() || mutants::is(Mutant::EventsOvertake);
         // The one before is given up by then.
         let due = if is_next { self.now } else { self.now.plus(2 * MAIL_RETRY_AGE_MAX) };
         self.plan(&UserPaged {

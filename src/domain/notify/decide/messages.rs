@@ -4,6 +4,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pd_base::mutants::{self, Mutant};
+
 use super::Draft;
 use crate::answer::conversation::{About, Delivery, MessageNote, SentMessage};
 use crate::format::CONVERSATIONS;
@@ -52,7 +54,10 @@ impl Draft {
         let user = Recipient::of(page.recipient, channel, contact_method).user()?;
         let numbers = |asks: bool| -> BTreeSet<_> {
             let pages = ids.iter().filter_map(|id| self.state.pages.get(&id.page()));
-            pages.filter(|page| page.purpose.asks() == asks).filter_map(|page| page.number).collect()
+            pages
+                .filter(|page| (page.purpose.asks() || mutants::is(Mutant::InformingIsAsking)) == asks)
+                .filter_map(|page| page.number)
+                .collect()
         };
         let (asks, informs) = (numbers(true), numbers(false));
         let about = if !asks.is_empty() || !informs.is_empty() {

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use pd_base::mutants::{self, Mutant};
+
 use super::{Draft, retry};
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{CancelReason, PageId};
@@ -28,7 +30,8 @@ impl Draft {
             }
             Said::IncidentResolved { number, .. } => {
                 // A status update or an event may be about the resolution.
-                self.cancel_incident(*number, CancelReason::Resolved, |page| page.purpose.asks());
+                let ends = |page: &Page| page.purpose.asks() || mutants::is(Mutant::EventCancelledByResolve);
+                self.cancel_incident(*number, CancelReason::Resolved, ends);
             }
             Said::IncidentAssigned { number, users, .. } => {
                 let other =

@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use pd_domain::answer::conversation::MessageNote;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incidents::fact::{Cause, Fact as Incidents};
 use pd_domain::notify::Fact as Notify;
@@ -77,6 +78,11 @@ fn incident_fact(fact: &Incidents) -> String {
         Incidents::NotificationNoted { number, channel, outcome, .. } => {
             format!("#{number}: {channel:?} {outcome:?}")
         }
+        Incidents::AnswerDecided(answer) => {
+            format!("answer of {} decided: {:?}", answer.written_at, answer.result)
+        }
+        Incidents::ForwardQueued { event, .. } => format!("{:?} of {} queued", event.action, event.dedup_key),
+        Incidents::MessageNoted(note) => message_note(note),
         Incidents::CommandJudged { verdict, .. } => format!("command decided: {verdict:?}"),
         Incidents::CloseRemembered(close) => {
             let what = if close.resolves { "resolve" } else { "acknowledge" };
@@ -104,10 +110,16 @@ fn notify_fact(fact: &Notify) -> String {
         Notify::NotificationsCancelled { ids, reason, .. } => {
             format!("notification {} cancelled: {reason:?}", list(ids))
         }
+        Notify::MessageNoted(note) => message_note(note),
         Notify::NotificationAdvanced { id, .. } => format!("notification {id} is due at once"),
         Notify::PageSettled { page, reached, .. } => format!("page {} settled, reached: {reached}", page.n()),
         other => shorten(&format!("{other:?}")),
     }
+}
+
+fn message_note(note: &MessageNote) -> String {
+    let message = note.message.as_ref().map(|message| (message.id, &message.about, &message.delivery));
+    format!("note {} ends {:?}, adds {message:?}", note.n, note.ends)
 }
 
 fn shorten(text: &str) -> String {

@@ -50,7 +50,7 @@ impl IncidentChecks {
                 Ok(_) => Some(format!("#{number} enters level {level} although it is acknowledged")),
                 Err(what) => Some(what),
             },
-            Fact::UserPaged(page) => match page
+            Fact::UserPaged(page) if page.purpose.asks() => match page
                 .number
                 .map_or(Err("a page is about no incident".to_owned()), |number| is_open(state, number))
             {

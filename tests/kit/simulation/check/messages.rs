@@ -8,7 +8,7 @@ use pd_base::time::Timestamp;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{NotifyOutcome, PageId, Status};
 use pd_domain::incidents;
-use pd_domain::incidents::fact::UserPaged;
+use pd_domain::incidents::fact::{PublishedEvent, UserPaged};
 use pd_domain::notify::state::State;
 use pd_domain::notify::{Fact, NotificationId};
 use pd_domain::user::Channel;
@@ -63,6 +63,14 @@ impl MessageChecks {
     /// The incidents stage pages a user.
     pub(super) fn paged(&mut self, page: &UserPaged) {
         self.paged.insert(page.page, (page.number, page.at));
+    }
+
+    /// The incidents stage publishes events to so many subscribers.
+    pub(super) fn published(&mut self, to: usize, events: &[PublishedEvent], first: PageId, at: Timestamp) {
+        let numbers = events.iter().flat_map(|event| std::iter::repeat_n(event.0, to));
+        for (n, number) in (first.n()..).zip(numbers) {
+            self.paged.insert(PageId::new(first.epoch(), n), (number, at));
+        }
     }
 
     /// The pages made before `since` that the notify stage has not planned.
@@ -143,7 +151,7 @@ impl MessageChecks {
         }
         let over = |about: &&AboutIncident| {
             let known = known.and_then(|state| state.incidents.get(&about.incident.number));
-            known.is_some_and(|incident| incident.status != Status::Triggered)
+            about.purpose.escalates() && known.is_some_and(|incident| incident.status != Status::Triggered)
         };
         let over = message.about().iter().find(over);
         let says = |about: &AboutIncident| {

@@ -1,21 +1,27 @@
 //! What must hold, checked throughout the run by an independent reader: it reads the journals themselves, and concludes
 //! from entries and from what the outside world saw, not from what processes report.
 
+mod answers;
 mod doors;
 mod entry_text;
 mod finish;
+mod forwards;
 mod incidents;
 mod journal_observer;
 mod keys;
 mod messages;
+mod outside;
 mod overload_checks;
+mod reports;
 mod restored;
 mod stores;
+mod subscriptions;
 
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::id::IncidentNumber;
+use pd_domain::incidents::fact::Fact;
 use pd_domain::incidents::state::State;
 use pd_domain::user::Channel;
 use pd_pipeline::incidents::Incidents;
@@ -30,13 +36,18 @@ use crate::simulation::providers::id_of;
 
 pub(super) use self::journal_observer::ready_result;
 
+use self::answers::{AnswerChecks, Position};
 use self::doors::DoorChecks;
+use self::forwards::ForwardChecks;
 use self::incidents::IncidentChecks;
 use self::journal_observer::JournalObserver;
 use self::keys::KeyChecks;
 use self::messages::MessageChecks;
+use self::outside::Outside;
 use self::overload_checks::OverloadChecks;
+use self::reports::ReportChecks;
 use self::restored::LiveRestore;
+use self::subscriptions::SubscriptionChecks;
 use super::Tally;
 use super::installation::installation;
 use super::monitoring::Attempt;
@@ -68,6 +79,11 @@ pub(super) struct Checker {
     keys: KeyChecks,
     messages: MessageChecks,
     controls: OverloadChecks,
+    answers: AnswerChecks,
+    reports: ReportChecks,
+    forwards: ForwardChecks,
+    subscriptions: SubscriptionChecks,
+    outside: Outside,
     tally: Tally,
     /// Set while processes run on stores that were restored under them.
     live_restore: Option<LiveRestore>,
@@ -88,6 +104,11 @@ impl Checker {
             keys: KeyChecks::default(),
             messages: MessageChecks::default(),
             controls: OverloadChecks::default(),
+            answers: AnswerChecks::default(),
+            reports: ReportChecks::default(),
+            forwards: ForwardChecks::default(),
+            subscriptions: SubscriptionChecks::default(),
+            outside: Outside::default(),
             doors_store: doors,
             stages_store: stages,
             now: Duration::ZERO,
@@ -101,7 +122,7 @@ impl Checker {
     /// Writes the installation into the incidents journal.
     pub(super) fn write_installation(&mut self) {
         let log = JournalName::incidents();
-        let founding = installation().entry.clone();
+        let founding = installation(self.mode).entry.clone();
         let handle = self.stages_store.handle(CHECKER);
         journal_observer::ready_result(handle.append(&log, Seq::FIRST, founding))
             .expect("an empty store takes its first entry");
@@ -151,13 +172,14 @@ impl Checker {
                 Err(what) => return self.fail(trace, what),
             }
         }
+        self.check_both_journals(trace);
     }
 
     fn check_incidents_entry(
         &mut self,
         trace: &Trace,
         entry: &pd_store::journal::Entry,
-        body: stage::Body<pd_domain::incidents::fact::Fact>,
+        body: stage::Body<Fact>,
     ) {
         let seq = self.incidents.next();
         trace.log(&short_id(entry.writer), (seq.0, entry.id), || entry_text::incidents(seq, &body));
@@ -177,17 +199,29 @@ impl Checker {
         for log in &body.dropped {
             found.extend(self.doors.check_dropped(log, &self.incidents.cursor(log)));
         }
+        let position =
+            Position { entry: seq, notify_read: self.incidents.cursor(&JournalName::notify()).next };
         for fact in &body.facts {
+            found.extend(self.check_position(fact));
             let state = self.incidents.state();
+            found.extend(self.answers.check_fact(state, fact, position));
+            self.reports.record_fact(fact, seq);
+            self.forwards.record_fact(state, fact);
+            self.subscriptions.record_fact(state, fact);
             found.extend(self.rules.check_fact(state, fact));
             self.doors.decided(state, fact);
             self.keys.decided(state, fact, seq);
-            if let pd_domain::incidents::fact::Fact::UserPaged(page) = fact {
-                self.messages.paged(page);
-                self.rules.pages += 1;
-            }
-            if matches!(fact, pd_domain::incidents::fact::Fact::IncidentOpened(_)) {
-                self.tally.incidents += 1;
+            match fact {
+                Fact::UserPaged(page) => {
+                    self.messages.paged(page);
+                    self.rules.pages += 1;
+                }
+                Fact::EventsPublished { to, events, first, at } => {
+                    self.messages.published(to.len(), events, *first, *at)
+                }
+                Fact::IncidentOpened(_) => self.tally.incidents += 1,
+                Fact::AnswerDecided(_) => self.tally.answers += 1,
+                _ => {}
             }
             self.incidents.evolve(fact);
         }
@@ -220,6 +254,9 @@ impl Checker {
         }
         for fact in &body.facts {
             found.extend(self.messages.check_fact(self.notify.state(), fact, seq));
+            self.answers.record_notify_fact(fact, seq);
+            self.reports.record_notify_fact(fact, seq, entry.at);
+            self.subscriptions.record_notify_fact(self.incidents.state(), fact);
             self.notify.evolve(fact);
         }
         self.notify.advance(entry, body.cursors, &body.dropped);
@@ -318,8 +355,9 @@ impl Checker {
             let about: Vec<_> = message.about().iter().map(|about| about.incident.number.get()).collect();
             format!("accepts message {} to {} about {about:?}", id_of(message), message.to.name)
         });
-        let found = self.messages.check_accepted(process, channel, message);
+        let mut found = self.messages.check_accepted(process, channel, message);
         if self.live_restore.is_none() {
+            found.extend(self.subscriptions.check_received(message));
             self.fail_all(trace, found);
         }
     }

@@ -84,6 +84,7 @@ impl Checker {
         *self = Self {
             keys,
             messages,
+            outside: std::mem::take(&mut self.outside),
             now,
             failures,
             tally,

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use pd_base::mutants::{self, Mutant};
+
 use super::{check, contact_method, execute_for};
 use crate::answer::conversation::SentMessage;
 use crate::answer::plan::{Plan, plan};
@@ -127,7 +129,7 @@ pub(super) fn report_undelivered(
         recorded = Some(Recorded::News);
         let outcome = outcome.clone();
         draft.emit(Fact::NotificationNoted { number, user, channel, contact_method, outcome, at });
-        if is_needed {
+        if is_needed && !mutants::is(Mutant::ReportLeadsNowhere) {
             draft.emit(Fact::DeliveryFailed { number, user, receipt: Arc::clone(receipt), at });
         }
     }

@@ -1,0 +1,43 @@
+//! An administrator who takes rights away while messages are unanswered, and has messages sent that only inform.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_domain::command::{Actor, Operation, UserChange};
+use pd_domain::incidents::state::State;
+use pd_domain::user::Role;
+
+use super::installation::{BYSTANDER, PAGED};
+use super::rng::Rng;
+use super::simulation_run::SimulationRun;
+
+pub(super) async fn run(town: Arc<SimulationRun>) {
+    let (chance, turn) = (town.chance.fork(), town.wake_order.turn());
+    while town.elapsed() < town.plan.events_until {
+        town.clock.sleep(chance.duration_around(Duration::from_secs(20))).await;
+        let Some((_, door)) = town.random_door(&chance) else { continue };
+        let state = Arc::clone(&door.stages.incidents.state.borrow());
+        let actor = Actor { user: state.account.as_ref().map(|account| account.fallback_user), token: None };
+        for operation in random_operations(&state, &chance).unwrap_or_default() {
+            town.trace.log("owner", 0, || format!("submits {operation:?}"));
+            // The checks read from the journal whether it was done.
+            let _result = door.gate.within(door.commands.submit(actor, None, operation)).await;
+            turn.wait().await;
+        }
+    }
+}
+
+fn random_operations(state: &State, chance: &Rng) -> Option<Vec<Operation>> {
+    let named = |name: &str| state.users.values().find(|user| *user.name == *name);
+    if chance.permille(500) {
+        let user = named(chance.pick::<&str>(&PAGED))?;
+        let role = Some(if user.role == Role::Observer { Role::User } else { Role::Observer });
+        let change = Box::new(UserChange { role, ..UserChange::default() });
+        return Some(vec![Operation::UpdateUser { id: user.id, change }]);
+    }
+    let incident = state.incidents.values().rfind(|incident| incident.is_open())?.number;
+    Some(vec![
+        Operation::ChangeSubscribers { incident, add: vec![named(BYSTANDER)?.id], remove: Vec::new() },
+        Operation::UpdateStatus { incident, subject: "".into(), message: "we are on it".into() },
+    ])
+}

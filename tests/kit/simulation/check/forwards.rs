@@ -1,0 +1,93 @@
+//! The receiver of a forward gets all that happens to each alert, in order. Only the latest event may come again.
+
+use std::collections::BTreeMap;
+
+use pd_base::time::Timestamp;
+use pd_domain::event::{DedupKey, EventAction, EventAddress};
+use pd_domain::forward::queue::QueuedEvent;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::Status;
+use pd_domain::incidents::fact::{Cause, Fact};
+use pd_domain::incidents::state::State;
+
+#[derive(Clone, Default)]
+pub(super) struct ForwardChecks {
+    keys: BTreeMap<DedupKey, History>,
+}
+
+#[derive(Clone, Default)]
+struct History {
+    events: Vec<Expected>,
+    /// How many of them the receiver is past.
+    received: usize,
+}
+
+#[derive(Clone)]
+struct Expected {
+    action: EventAction,
+    at: Timestamp,
+    trigger: EventAddress,
+    /// Only some repeats are forwarded.
+    is_repeat: bool,
+}
+
+impl ForwardChecks {
+    /// Records what a fact means for the receiver; `state` is that before it.
+    pub(super) fn record_fact(&mut self, state: &State, fact: &Fact) -> Option<()> {
+        let service = state.forwards.values().next()?.service;
+        let incident =
+            |number: &IncidentNumber| state.incidents.get(number).filter(|it| it.service == service);
+        // No service groups alerts, so an incident has one.
+        let alert = |number: &IncidentNumber| incident(number)?.alerts.iter().find(|alert| alert.is_open());
+        let (key, action, at, trigger) = match fact {
+            Fact::IncidentOpened(opened) if opened.service == service => {
+                let Cause::Event { dedup_key, address, .. } = &opened.cause else { return None };
+                (dedup_key, EventAction::Trigger, opened.at, *address)
+            }
+            Fact::AlertRepeated { number, last_at, latest, .. } => {
+                (&alert(number)?.dedup_key, EventAction::Trigger, *last_at, *latest)
+            }
+            Fact::IncidentAcknowledged { number, at, .. }
+                if incident(number)?.status == Status::Triggered =>
+            {
+                (&alert(number)?.dedup_key, EventAction::Acknowledge, *at, alert(number)?.first)
+            }
+            Fact::AlertResolved { number, at, .. } | Fact::IncidentResolved { number, at, .. } => {
+                (&alert(number)?.dedup_key, EventAction::Resolve, *at, alert(number)?.first)
+            }
+            _ => return None,
+        };
+        let is_repeat = matches!(fact, Fact::AlertRepeated { .. });
+        self.keys.entry(key.clone()).or_default().events.push(Expected { action, at, trigger, is_repeat });
+        Some(())
+    }
+
+    /// The receiver takes an event. With wrong clocks, two nodes may hold the queue's claim at once, and repeat older ones.
+    pub(super) fn check_received(&mut self, event: &QueuedEvent, clocks_are_true: bool) -> Option<String> {
+        let history = self.keys.entry(event.dedup_key.clone()).or_default();
+        let is_it =
+            |it: &Expected| (it.action, it.at, Some(it.trigger)) == (event.action, event.at, event.trigger);
+        let (earlier, waiting) = history.events.split_at(history.received);
+        let next = waiting.iter().position(|it| is_it(it) || !it.is_repeat);
+        if let Some(next) = next.filter(|next| is_it(&waiting[*next])) {
+            history.received += next + 1;
+            return None;
+        }
+        let why = match earlier.iter().rposition(is_it) {
+            Some(at) if at + 1 == earlier.len() || !clocks_are_true => return None,
+            Some(_) => "after a later event",
+            None => "before an earlier event",
+        };
+        Some(format!("{:?} of {} at {} is forwarded {why}", event.action, event.dedup_key, event.at))
+    }
+
+    /// What has happened before this time, and has not arrived.
+    pub(super) fn missing(&self, before: Timestamp) -> Vec<String> {
+        let missing = |(key, history): (&DedupKey, &History)| {
+            let event =
+                history.events[history.received..].iter().find(|it| !it.is_repeat && it.at < before)?;
+            Some(format!("{:?} of {key} at {} was never forwarded", event.action, event.at))
+        };
+        self.keys.iter().filter_map(missing).collect()
+    }
+}

@@ -1,0 +1,119 @@
+//! A report that a message did not arrive leads on: to the next contact method, the next level or the last resort.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::{NotifyOutcome, PageId};
+use pd_domain::incidents::fact::Fact;
+use pd_domain::notify;
+use pd_store::journal::Seq;
+
+#[derive(Clone, Default)]
+pub(super) struct ReportChecks {
+    /// Of the incidents that wait for somebody.
+    levels: BTreeMap<IncidentNumber, Level>,
+    /// The pages of all escalations.
+    pages: BTreeMap<PageId, Page>,
+    /// The receipts of the messages whose report is recorded.
+    reported: BTreeSet<Arc<str>>,
+    /// The latest time in the notify journal, by any clock.
+    notify_now: Timestamp,
+}
+
+#[derive(Clone)]
+struct Level {
+    pages: Vec<PageId>,
+    has_report: bool,
+    /// The latest entry of the incidents journal with one of its pages or reports.
+    changed_in: Seq,
+}
+
+#[derive(Clone, Default)]
+struct Page {
+    /// Of its messages that are recorded as sent.
+    receipts: Vec<Arc<str>>,
+    /// The latest entry of the notify journal in which something of it has ended.
+    changed_in: Option<Seq>,
+}
+
+impl ReportChecks {
+    pub(super) fn record_fact(&mut self, fact: &Fact, seq: Seq) {
+        match fact {
+            Fact::LevelEntered { number, .. } | Fact::FallbackPaged { number, .. } => {
+                self.levels.insert(*number, Level { pages: Vec::new(), has_report: false, changed_in: seq });
+            }
+            Fact::UserPaged(page) if page.purpose.escalates() => {
+                self.pages.insert(page.page, Page::default());
+                if let Some(level) = page.number.and_then(|number| self.levels.get_mut(&number)) {
+                    level.pages.push(page.page);
+                    level.changed_in = seq;
+                }
+            }
+            Fact::NotificationNoted {
+                number, outcome: NotifyOutcome::Undelivered { receipt, .. }, ..
+            } => {
+                self.reported.insert(Arc::clone(receipt));
+                if let Some(level) = self.levels.get_mut(number) {
+                    (level.has_report, level.changed_in) = (true, seq);
+                }
+            }
+            // Its incidents may be in the archive.
+            Fact::MessageUndelivered { receipt, .. } => {
+                self.reported.insert(Arc::clone(receipt));
+            }
+            Fact::IncidentAcknowledged { number, .. }
+            | Fact::IncidentResolved { number, .. }
+            | Fact::NobodyReached { number, .. } => {
+                self.levels.remove(number);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn record_notify_fact(&mut self, fact: &notify::Fact, seq: Seq, at: Timestamp) {
+        self.notify_now = self.notify_now.max(at);
+        let (page, outcome) = match fact {
+            notify::Fact::NotificationEnded { id, outcome, .. } => (Some(id.page()), Some(outcome)),
+            notify::Fact::NotificationsCancelled { ids, .. } => (ids.first().map(|id| id.page()), None),
+            notify::Fact::PageSettled { page, .. } => (Some(*page), None),
+            _ => return,
+        };
+        let Some(page) = page.and_then(|page| self.pages.get_mut(&page)) else { return };
+        page.changed_in = Some(seq);
+        if let Some(NotifyOutcome::Sent { receipt }) = outcome {
+            page.receipts.push(Arc::clone(receipt));
+        }
+    }
+
+    /// The incidents that wait for nobody who may be reached, although each stage has read all that the other says about
+    /// them.
+    pub(super) fn dead_ends(
+        &self,
+        notify: &notify::state::State,
+        incidents_read: Seq,
+        notify_read: Seq,
+    ) -> Vec<String> {
+        let may_reach = |id: &PageId| {
+            let page = &self.pages[id];
+            let mut open = notify.notifications.iter().filter(|(open, _)| open.page() == *id);
+            page.changed_in.is_some_and(|seq| seq >= notify_read)
+                || page.receipts.iter().any(|receipt| !self.reported.contains(receipt))
+                || open.any(|(_, it)| it.first_tried.is_some() || it.due <= self.notify_now)
+        };
+        let is_dead_end = |level: &Level| {
+            level.has_report && level.changed_in < incidents_read && !level.pages.iter().any(may_reach)
+        };
+        let dead_ends = self.levels.iter().filter(|(_, level)| is_dead_end(level));
+        dead_ends
+            .map(|(number, _)| format!("no message about #{number} has arrived, and nothing follows"))
+            .collect()
+    }
+
+    /// Whether a page of this epoch counts on this message.
+    pub(super) fn counts_as_sent(&self, receipt: &Arc<str>, epoch: u32) -> bool {
+        !self.reported.contains(receipt)
+            && self.pages.iter().any(|(id, page)| id.epoch() == epoch && page.receipts.contains(receipt))
+    }
+}

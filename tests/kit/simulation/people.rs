@@ -1,0 +1,144 @@
+//! People who answer what they get, by text and by token: late, twice, and whether or not they may.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
+use pd_channels::answers::Received;
+use pd_domain::answer::Choice;
+use pd_domain::id::{IncidentNumber, UserId};
+use pd_domain::user::Channel;
+use pd_pipeline::notify::transport::{AboutIncident, Message};
+
+use super::messengers;
+use super::providers::id_of;
+use super::rng::Rng;
+use super::simulation_run::SimulationRun;
+
+/// An answer, as its writer knows it.
+#[derive(Clone, Debug)]
+pub(super) struct Written {
+    /// The provider's.
+    pub(super) id: String,
+    pub(super) user: UserId,
+    /// True time.
+    pub(super) at: Timestamp,
+    pub(super) names: Named,
+}
+
+/// What an answer says that it is about.
+#[derive(Clone, Debug)]
+pub(super) enum Named {
+    /// A message, by its token.
+    Token {
+        epoch: u32,
+        asks: Vec<Seen>,
+    },
+    /// A message, by replying to it.
+    Message {
+        asks: Vec<Seen>,
+    },
+    Incident(IncidentNumber),
+    Nothing,
+}
+
+/// An incident with the time at which it was opened: after a restore, its number may be that of another one.
+pub(super) type Seen = (IncidentNumber, Timestamp);
+
+/// A provider has accepted a message. Returns its receipt.
+pub(super) fn on_message(
+    town: &Arc<SimulationRun>,
+    chance: &Rng,
+    channel: Channel,
+    message: &Message,
+) -> String {
+    let receipt = format!("{:x}", chance.next_u64());
+    let Some(user) = message.to.recipient.user().filter(|_| channel != Channel::Console) else {
+        return receipt;
+    };
+    if channel == Channel::Sms && chance.permille(250) {
+        tokio::spawn(messengers::lose(
+            Arc::clone(town),
+            chance.fork(),
+            message.token.clone(),
+            receipt.clone(),
+        ));
+    } else if chance.permille(600) {
+        let reader = Reader {
+            town: Arc::clone(town),
+            chance: chance.fork(),
+            user,
+            channel,
+            message: message.clone(),
+            receipt: receipt.clone(),
+        };
+        tokio::spawn(reader.run());
+    }
+    receipt
+}
+
+/// Somebody who has got a message.
+struct Reader {
+    town: Arc<SimulationRun>,
+    chance: Rng,
+    user: UserId,
+    channel: Channel,
+    message: Message,
+    receipt: String,
+}
+
+impl Reader {
+    async fn run(self) {
+        let Self { town, chance, channel, .. } = &self;
+        for _ in 0..if chance.permille(250) { 2 } else { 1 } {
+            let mean = if chance.permille(250) { 80 } else { 15 };
+            town.clock.sleep(chance.duration_around(Duration::from_secs(mean))).await;
+            let (id, at) = (format!("{:x}", chance.next_u64()), town.clock.now());
+            let presses =
+                *channel == Channel::Email || (*channel == Channel::Telegram && chance.permille(400));
+            let answer = if presses { self.press(id.clone()) } else { Some(self.write(id.clone(), at)) };
+            let Some((received, names)) = answer else { return };
+            town.trace.log(&self.message.to.name, &id, || {
+                format!("answers message {} by {channel:?}: {received:?}", id_of(&self.message))
+            });
+            town.check(|check, _| check.record_written(Written { id, user: self.user, at, names }));
+            tokio::spawn(messengers::carry(Arc::clone(town), chance.fork(), *channel, received));
+        }
+    }
+
+    fn asks(&self) -> Vec<Seen> {
+        let seen = |about: &AboutIncident| (about.incident.number, about.incident.created_at);
+        self.message.about().iter().filter(|about| about.purpose.asks()).map(seen).collect()
+    }
+
+    /// `None`: the message has no buttons.
+    fn press(&self, id: String) -> Option<(Received, Named)> {
+        let choices = [Choice::Acknowledge, Choice::Acknowledge, Choice::Resolve, Choice::Escalate];
+        let (token, choice) = (self.message.token.clone()?, self.chance.pick(&choices).clone());
+        let names = Named::Token { epoch: id_of(&self.message).page().epoch(), asks: self.asks() };
+        Some((Received::Choice { id, token, choice }, names))
+    }
+
+    fn write(&self, id: String, at: Timestamp) -> (Received, Named) {
+        let chance = &self.chance;
+        let number = chance.pick(self.message.about()).incident.number;
+        let replies = self.channel == Channel::Telegram && chance.permille(600);
+        let (text, names) = match chance.below(10) {
+            _ if replies => {
+                (chance.pick(&["ack", "resolve"]).to_string(), Named::Message { asks: self.asks() })
+            }
+            0 => (format!("#{number} note seen {id}"), Named::Incident(number)),
+            1 | 2 => (format!("{} #{number}", chance.pick(&["ack", "resolve"])), Named::Incident(number)),
+            _ => (chance.pick(&["4", "4", "6", "8", "ack all", "what?"]).to_string(), Named::Nothing),
+        };
+        let received = Received::Text {
+            id,
+            channel: self.channel,
+            from: self.message.to.address.clone(),
+            text,
+            written_at: Some(at.whole_second()),
+            reply_to: replies.then(|| self.receipt.clone()),
+        };
+        (received, names)
+    }
+}

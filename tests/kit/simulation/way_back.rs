@@ -1,0 +1,134 @@
+//! What a process runs beside its stages: the real polling, intake of answers and forwarding.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use pd_api::answers::{Intake, Peers, Polling};
+use pd_api::deps::{Commands, SubmitError};
+use pd_base::clock::SharedClock;
+use pd_channels::forward::{Client, Destination};
+use pd_channels::forwarding::Forwarding;
+use pd_domain::command::{Actor, CommandResult, Operation};
+use pd_domain::forward::queue::QueuedEvent;
+use pd_domain::user::Channel;
+use pd_pipeline::door::RawEvents;
+use pd_pipeline::ingest::CommandIntake;
+use pd_pipeline::notify::transport::Outcome;
+use pd_store::archive::Archive;
+use pd_store::journal::JournalStore;
+
+use super::installation::keyring;
+use super::messengers::{Messenger, POLLED, PlainWording};
+use super::rng::Rng;
+use super::simulation_run::{Door, Process, SimulationRun, machine_name};
+use super::wake_order::Turn;
+
+/// Starts the tasks. They end when the process stops.
+pub(super) fn start(
+    town: &Arc<SimulationRun>,
+    machine: usize,
+    life: &Process,
+    door: &Door,
+    doors: Arc<dyn JournalStore>,
+) {
+    for channel in POLLED {
+        let (turn, others) = (town.wake_order.turn(), Arc::clone(town));
+        let is_running =
+            move |process| others.processes().iter().any(|(_, it)| it.id == process && !it.gate.is_frozen());
+        let polling = Polling {
+            intake: door.intake(turn.clone()),
+            wording: Arc::new(PlainWording),
+            peers: Some(Peers { process: life.id, is_running: Arc::new(is_running) }),
+            ids: Arc::new(town.chance.fork()),
+        };
+        let (clock, chance) = (Arc::clone(&door.clock), town.chance.fork());
+        let messenger = Messenger { town: Arc::clone(town), machine, channel, clock, chance, turn };
+        spawn(life, async move { polling.run(&messenger).await });
+    }
+    let (clock, chance) = (Arc::clone(&door.clock), town.chance.fork());
+    let forwarding = Forwarding {
+        state: door.stages.incidents.state.clone(),
+        commands: door.commands.clone(),
+        events: RawEvents::new(doors, Arc::clone(&town.archive) as Arc<dyn Archive>),
+        client: Box::new(ForwardReceiver { town: Arc::clone(town), machine, clock, chance }),
+        keyring: keyring(),
+        node: machine_name(machine).into(),
+        clock: Arc::clone(&door.clock),
+        ids: Arc::new(town.chance.fork()),
+    };
+    spawn(life, forwarding.run());
+}
+
+fn spawn(life: &Process, work: impl Future<Output = ()> + Send + 'static) {
+    let (gate, stop) = (life.gate.clone(), life.stop.clone());
+    tokio::spawn(async move { gate.within(stop.run_until_cancelled_owned(work)).await });
+}
+
+impl Door {
+    /// For one task, which has this turn.
+    pub(super) fn intake(&self, turn: Turn) -> Intake {
+        let commands = Arc::new(OrderedCommands { commands: self.commands.clone(), turn });
+        let (incidents, notify) = (self.stages.incidents.state.clone(), self.stages.notify.state.clone());
+        Intake::new(incidents, notify, commands, keyring(), Arc::clone(&self.clock))
+    }
+}
+
+/// Its caller waits for states both before and during a submission.
+struct OrderedCommands {
+    commands: CommandIntake,
+    turn: Turn,
+}
+
+#[async_trait]
+impl Commands for OrderedCommands {
+    async fn submit(
+        &self,
+        actor: Actor,
+        key: Option<Arc<str>>,
+        operation: Operation,
+    ) -> Result<CommandResult, SubmitError> {
+        self.turn.wait().await;
+        let result = self.commands.submit(actor, key, operation).await;
+        self.turn.wait().await;
+        result.map_err(|error| SubmitError::Unavailable {
+            reason: error.to_string(),
+            retry_after: Duration::ZERO,
+        })
+    }
+}
+
+/// The receiver of the forward, as one process sees it. It fails together with that of the subscription.
+struct ForwardReceiver {
+    town: Arc<SimulationRun>,
+    machine: usize,
+    clock: SharedClock,
+    chance: Rng,
+}
+
+#[async_trait]
+impl Client for ForwardReceiver {
+    fn timeout(&self) -> Duration {
+        Duration::from_secs(10)
+    }
+
+    async fn send(&self, _: &Destination, event: &QueuedEvent, _: &str) -> Option<Outcome> {
+        let Self { town, chance, .. } = self;
+        let faults = town.provider_faults(Channel::Subscription);
+        let unknown = || Outcome::Unknown { reason: "the connection broke".into() };
+        let outcome = if chance.permille(faults.refuses) {
+            Outcome::Retry { reason: "too busy".into(), after: None, todo: None }
+        } else if chance.permille(faults.hangs) {
+            unknown()
+        } else {
+            town.check(|check, trace| check.check_forwarded(trace, self.machine, event));
+            if chance.permille(faults.drops_reply) {
+                unknown()
+            } else {
+                Outcome::Sent { receipt: "202".into() }
+            }
+        };
+        self.clock.sleep(chance.millis(1, faults.longest_ms)).await;
+        Some(outcome)
+    }
+}
