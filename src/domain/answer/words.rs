@@ -94,6 +94,12 @@ impl Words {
             None => None,
             // `fixed?` asks.
             Some(next) if next.word.starts_with(['?', '？']) => return None,
+            // `ack 3-5` names something.
+            Some(next)
+                if !next.follows_mark && next.word.starts_with(|c: char| c == '#' || c.is_ascii_digit()) =>
+            {
+                return None;
+            }
             Some(next) if is_plain || next.follows_mark || !next.word.chars().any(char::is_alphanumeric) => {
                 Some(rest.remainder().to_owned())
             }
