@@ -2,6 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
+use std::time::Duration;
 
 use pd_kit::rig::Rig;
 
@@ -21,6 +22,12 @@ fn browse(rig: &Rig, method: &str, path: &str, headers: &str, form: &str) -> (u1
     stream.read_to_end(&mut answer).unwrap();
     let answer = String::from_utf8(answer).unwrap();
     (answer.split(' ').nth(1).unwrap().parse().unwrap(), answer)
+}
+
+/// The path of the first link in a mail that begins so.
+fn link(rig: &Rig, mail: &str, start: &str) -> String {
+    let (_, rest) = mail.split_once(&format!("{}{start}", rig.url())).unwrap();
+    format!("{start}{}", rest.split_whitespace().next().unwrap())
 }
 
 /// The first incident's status, and whether another level will be paged.
@@ -43,10 +50,8 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
     world.trigger("db1");
 
     let mail = decoded_text(&world.mail.wait_for(1, SOON)[0]);
-    let start = format!("{}/a/", world.rig.url());
-    let token: String =
-        mail.split_once(&start).unwrap().1.chars().take_while(char::is_ascii_alphanumeric).collect();
-    let path = format!("/a/{token}");
+    let path = link(&world.rig, &mail, "/a/");
+    let token = path["/a/".len()..].to_owned();
     let rig = &world.rig;
 
     let damaged =
@@ -86,4 +91,40 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
 
     let log = rig.output();
     assert_eq!(log.lines().find(|line| line.contains(&token)), None, "the link is in the log");
+}
+
+#[test]
+fn links_from_before_a_restore_do_not_reach_the_incident_that_has_their_number_now() {
+    let mut world = Fixture::prepare("");
+    world.rig.keep_address();
+    world.rig.up();
+    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    world.set_levels(&[(&ann, 60.0)]);
+    world.rig.wait_until("the format", SOON, || world.rig.pd(&["store", "upgrade"]).status.success());
+    let [data, copy] = [world.rig.data(), &world.rig.home().join("copy")].map(|it| it.display().to_string());
+    world.rig.ok(&["backup", "--data", &data, &copy]);
+    // The second restore begins an epoch with the same number as the first.
+    let mut earlier: Vec<String> = Vec::new();
+    for round in 0..3 {
+        if round > 0 {
+            world.rig.term();
+            world.rig.ok(&["restore", "--replace", "--data", &data, &copy]);
+            world.rig.up();
+        }
+        world.trigger(&format!("db{round}"));
+        let mail = decoded_text(&world.mail.wait_for(round + 1, SOON)[round]);
+        let (rig, links) = (&world.rig, ["/a/", "/i/1?"].map(|start| link(&world.rig, &mail, start)));
+        for path in &earlier {
+            let method = if path.starts_with("/a/") { "POST" } else { "GET" };
+            let (status, page) = browse(rig, method, path, "", "choice=acknowledge&sure=yes");
+            assert!(status == 410 && !page.contains("disk of"), "{round} {path}: {page}");
+        }
+        assert_eq!(standing(rig).0, "triggered");
+        for path in &links {
+            assert_eq!(browse(rig, "GET", path, "", "").0, 200, "{round} {path}");
+        }
+        earlier.extend(links);
+        // Links have the time to the second, and those after a restore the next one.
+        std::thread::sleep(Duration::from_secs(2));
+    }
 }

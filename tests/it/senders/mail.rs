@@ -138,6 +138,17 @@ fn a_reply_acts_for_whoever_got_the_page() {
     expect("554", client.send(&to, reply("", "resolve #2")));
     // A page that is forwarded to an integration ends there.
     expect("250", client.send(DB, &page.raw));
+    // Without a command it is a note, and its writer learns that the incident still waits.
+    let token = to.split(['+', '@']).nth(1).unwrap();
+    let warning = client.send(&to, reply("", &format!("Is this my address? {to}")));
+    assert!(warning.starts_with("554") && warning.contains("#1 is not acknowledged"), "{warning}");
+    let quoted = format!(
+        "Fra: pd <pd@example.org>\r\nSendt: 5. januar 2026 03:00\r\nTil: Ann\r\nEmne: #1\r\n\r\n/a/{token}"
+    );
+    expect("250", client.send(&to, reply("", &format!("Ack, looking into it\r\n\r\n{quoted}"))));
+    rig.ok(&["note", "1", &format!("see /a/{token}")]);
+    let log = expect_output(&rig, "log 1", &["Note by ann: looking into it", "reply+REMOVED@", "/a/REMOVED"]);
+    assert!(!log.contains(token) && !log.contains("Emne"), "{log}");
     for _ in 0..2 {
         expect("250", client.send(&to.to_uppercase(), reply("", "Ack\r\non my way")));
     }
