@@ -238,9 +238,21 @@ const ROWS: &[(&str, &[Row])] = &[
             ("a webhook's body", "wire/webhook", "BODY_BYTES_MAX", "event details are removed"),
             (
                 "time for which the link in a message answers it",
-                "pipeline/keyring/answers",
+                "domain/answer/grant",
                 "ANSWER_LIFETIME",
                 "it stops working; `pd ack` still works",
+            ),
+            (
+                "messages to a user that a text can answer",
+                "domain/answer/conversation",
+                "KEPT_MAX",
+                "older ones can be answered by their links",
+            ),
+            (
+                "incidents that `ack all` changes",
+                "domain/answer/plan",
+                "ALL_MAX",
+                "the reply names the others",
             ),
             (
                 "lifetime of a link that shows an incident",
