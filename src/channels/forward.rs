@@ -13,6 +13,7 @@ use serde_json::{Map, Value, json};
 use url::Url;
 
 use super::receivers::{Receivers, Settings, permanent};
+use crate::Proxy;
 
 /// Alertmanager resolves by itself what is not repeated within minutes, unless it is told an end.
 const FIRES_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -46,9 +47,14 @@ pub struct Forwarder {
 
 impl Forwarder {
     /// `installation` has letters and digits, and is the same on all its nodes.
-    pub fn new(settings: Settings, installation: &str, clock: SharedClock) -> Result<Self, reqwest::Error> {
+    pub fn new(
+        settings: Settings,
+        installation: &str,
+        proxy: &Proxy,
+        clock: SharedClock,
+    ) -> Result<Self, reqwest::Error> {
         Ok(Self {
-            receivers: Receivers::new(Channel::Webhook, settings, clock)?,
+            receivers: Receivers::new(Channel::Webhook, settings, proxy, clock)?,
             mark: format!("{MARK}{installation}"),
         })
     }

@@ -6,6 +6,8 @@ use pd_base::clock::{SharedClock, within};
 use reqwest::{Response, Url, redirect};
 use serde::Serialize;
 
+use crate::Proxy;
+
 #[derive(Debug)]
 pub struct HttpClient {
     client: reqwest::Client,
@@ -26,11 +28,12 @@ pub enum Error {
 
 impl HttpClient {
     /// `timeout` applies to each request. Fails if the system's certificates cannot be read.
-    pub fn new(timeout: Duration, clock: SharedClock) -> Result<Self, reqwest::Error> {
-        let client = reqwest::Client::builder()
-            .user_agent(concat!("pd/", env!("CARGO_PKG_VERSION")))
+    pub fn new(timeout: Duration, proxy: &Proxy, clock: SharedClock) -> Result<Self, reqwest::Error> {
+        let client = proxy
+            .client_builder()
             .redirect(redirect::Policy::limited(3))
-            .connect_timeout(timeout)
+            // Shorter than the whole request: without a connection, nothing was delivered for certain.
+            .connect_timeout(timeout * 2 / 3)
             .pool_max_idle_per_host(1)
             .build()?;
         Ok(Self { client, timeout, clock })

@@ -26,6 +26,7 @@ mod poll_pause;
 pub mod preview;
 mod provider_client;
 mod providers;
+mod proxy;
 mod pushover;
 pub mod receivers;
 mod settings;
@@ -44,6 +45,7 @@ use pd_domain::channel::Channel;
 
 pub use self::contact_address::{ContactAddress, check_address, check_team_address};
 use self::driver::Driver;
+pub use self::proxy::Proxy;
 pub use self::settings::Settings;
 pub use self::transports::{Error, Transports};
 

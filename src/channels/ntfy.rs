@@ -23,6 +23,7 @@ use self::publication::Publication;
 use super::driver::{Addresses, Configured, Connection, Driver, Setup};
 use super::preview::Preview;
 use super::receivers::{self, Receivers, permanent};
+use crate::Proxy;
 
 const TOPIC_CHARS_MAX: usize = 64;
 
@@ -32,7 +33,7 @@ pub(crate) const DRIVER: Driver = Driver {
     preview: |message| Preview::titled(message, |_| Publication::new(String::new(), message).message),
     setup: Setup::Section(|section, _| {
         Some(Configured::new(Settings::read(section), |settings, deps| {
-            Connection::direct(Ntfy::new(settings, Arc::clone(deps.clock)))
+            Connection::direct(Ntfy::new(settings, &deps.settings.proxy, Arc::clone(deps.clock)))
         }))
     }),
 };
@@ -128,12 +129,12 @@ pub struct Ntfy {
 
 impl Ntfy {
     /// Fails if the token cannot be read, or the system's certificates.
-    pub fn new(settings: &Settings, clock: SharedClock) -> Result<Self, String> {
+    pub fn new(settings: &Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let read = |path: &PathBuf| {
             let text = encoding::read_file(path).map(|text| text.trim().to_owned());
             text.map_err(|error| format!("cannot read {}: {error}", path.display()))
         };
-        let receivers = Receivers::new(Channel::Ntfy, settings.receivers.clone(), clock);
+        let receivers = Receivers::new(Channel::Ntfy, settings.receivers.clone(), proxy, clock);
         Ok(Self {
             receivers: receivers.map_err(|error| error.to_string())?,
             server: settings.server.clone(),

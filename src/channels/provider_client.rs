@@ -12,6 +12,7 @@ use serde_json::Value;
 use url::form_urlencoded::Serializer;
 
 use super::http_client::causes;
+use super::proxy::{Proxy, refused_login};
 
 /// A longer answer is cut, unless the client is told otherwise: most are only read for their status and reason.
 const ANSWER_BYTES_MAX: usize = 256 * 1024;
@@ -46,9 +47,9 @@ impl Answer {
 
 impl ProviderClient {
     /// `timeout` is for a whole request. Fails if the system's certificates cannot be read.
-    pub(super) fn new(timeout: Duration, clock: SharedClock) -> Result<Self, String> {
-        let client = Client::builder()
-            .user_agent(concat!("pd/", env!("CARGO_PKG_VERSION")))
+    pub(super) fn new(timeout: Duration, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
+        let client = proxy
+            .client_builder()
             .redirect(redirect::Policy::none())
             .connect_timeout(timeout * 2 / 3)
             .build();
@@ -98,7 +99,7 @@ impl ProviderClient {
             Ok::<_, reqwest::Error>(Answer { status, retry_after, headers, body })
         };
         match within(&*self.clock, self.timeout, asked).await {
-            Some(Ok(answer)) => Ok(answer),
+            Some(Ok(answer)) => refused_login(answer.status).map_or(Ok(answer), Err),
             Some(Err(error)) => {
                 // A URL may contain a token.
                 let error = error.without_url();

@@ -34,6 +34,7 @@ use super::preview::Preview;
 use super::provider_client::{Answer, ProviderClient, read_secret};
 use super::providers::Provider;
 use super::summary::confirm_url;
+use crate::Proxy;
 
 /// Of keys and receipts.
 const KEY_CHARS: usize = 30;
@@ -149,16 +150,16 @@ struct Confirmable {
 }
 
 fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
-    let pushover = Arc::new(Pushover::new(settings, Arc::clone(deps.clock))?);
+    let pushover = Arc::new(Pushover::new(settings, &deps.settings.proxy, Arc::clone(deps.clock))?);
     let provider = Provider::new("pushover", Arc::<Pushover>::clone(&pushover));
     Ok(Connection { polled: vec![pushover], ..Connection::providers(vec![provider]) })
 }
 
 impl Pushover {
     /// Fails if the token cannot be read, or the system's certificates.
-    fn new(settings: &Settings, clock: SharedClock) -> Result<Self, String> {
+    fn new(settings: &Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         Ok(Self {
-            client: ProviderClient::new(settings.timeout, Arc::clone(&clock))?,
+            client: ProviderClient::new(settings.timeout, proxy, Arc::clone(&clock))?,
             settings: settings.clone(),
             token: read_secret(&settings.token_file)?,
             turns: Semaphore::new(2),

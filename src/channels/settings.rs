@@ -7,10 +7,12 @@ use pd_domain::channel::Channel;
 use url::Url;
 
 use crate::driver::{Configured, Setup};
-use crate::{DRIVERS, email, gateway, message_template, receivers, twilio};
+use crate::{DRIVERS, Proxy, email, gateway, message_template, receivers, twilio};
 
 #[derive(Clone, Debug)]
 pub struct Settings {
+    /// Of all HTTP requests of the server, also those that are no messages.
+    pub proxy: Proxy,
     /// Without them, no e-mail is sent.
     pub email: Option<email::Settings>,
     /// Of webhooks, subscriptions and forwards.
@@ -29,6 +31,7 @@ impl Settings {
     pub fn read(deliver: &mut Section<'_, '_>, public_url: Option<&Url>) -> Self {
         let mut templates = BTreeMap::new();
         let mut settings = Self {
+            proxy: Proxy::read(deliver, |name| std::env::var(name).ok()),
             twilio: twilio::Settings::read(&mut deliver.section(twilio::NAME), public_url),
             gateways: gateway::read_all(deliver),
             webhook: receivers::Settings::read(&mut deliver.section(Channel::Webhook.name())),

@@ -62,7 +62,10 @@ fn check_address(text: &str) -> Result<String, AddressError> {
 struct Teams(Receivers);
 
 fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
-    Connection::direct(Receivers::new(Channel::Teams, settings.clone(), Arc::clone(deps.clock)).map(Teams))
+    Connection::direct(
+        Receivers::new(Channel::Teams, settings.clone(), &deps.settings.proxy, Arc::clone(deps.clock))
+            .map(Teams),
+    )
 }
 
 #[async_trait]

@@ -33,6 +33,7 @@ use super::preview::Preview;
 use super::provider_client::{Answer, ProviderClient, read_secret};
 use super::providers::Provider;
 use super::shared_room;
+use crate::Proxy;
 
 /// Telegram accepts 4,096 characters; no text has more characters than bytes, in whatever way they are counted.
 const TEXT_BYTES_MAX: usize = 4_096;
@@ -95,19 +96,19 @@ struct Telegram {
 }
 
 fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
-    let telegram = Arc::new(Telegram::new(settings, Arc::clone(deps.clock))?);
+    let telegram = Arc::new(Telegram::new(settings, &deps.settings.proxy, Arc::clone(deps.clock))?);
     let provider = Provider::new("telegram", Arc::<Telegram>::clone(&telegram));
     Ok(Connection { polled: vec![telegram], ..Connection::providers(vec![provider]) })
 }
 
 impl Telegram {
     /// Fails if the token cannot be read, or the system's certificates.
-    fn new(settings: &Settings, clock: SharedClock) -> Result<Self, String> {
+    fn new(settings: &Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
         let token = read_secret(&settings.token_file)?;
         let bot: i64 = token.split(':').next().and_then(|id| id.parse().ok()).unwrap_or_default();
         Ok(Self {
-            client: ProviderClient::new(settings.timeout, Arc::clone(&clock))?,
-            poller: ProviderClient::new(POLL_TIME + settings.timeout, Arc::clone(&clock))?
+            client: ProviderClient::new(settings.timeout, proxy, Arc::clone(&clock))?,
+            poller: ProviderClient::new(POLL_TIME + settings.timeout, proxy, Arc::clone(&clock))?
                 .with_answers_up_to(POLL_BYTES_MAX),
             base: format!("{}/bot{token}", settings.url.as_str().trim_end_matches('/')),
             bot,

@@ -42,18 +42,20 @@ pub struct Transports {
 
 impl Transports {
     pub fn new(settings: &Settings, clock: &SharedClock) -> Result<Self, Error> {
+        settings.proxy.log();
         let error = |channel| move |reason: String| Error { channel, reason };
         let email = settings.email.as_ref().map(|email| Email::from_settings(email, Arc::clone(clock)));
         let email = email.transpose().map_err(error(Channel::Email))?.map(Arc::new);
         let mut all = Self { email: email.clone(), ..Self::default() };
         let mut providers = Vec::new();
         if let Some(twilio) = &settings.twilio {
-            let twilio = twilio::connect(twilio, clock).map_err(error(Channel::Sms))?;
+            let twilio = twilio::connect(twilio, &settings.proxy, clock).map_err(error(Channel::Sms))?;
             providers.extend(twilio.providers);
             all.callbacks.extend(twilio.callbacks);
             all.polled.extend(twilio.polled);
         }
-        let gateways = Gateways::new(&settings.gateways, clock).map_err(error(Channel::Gateway))?;
+        let gateways =
+            Gateways::new(&settings.gateways, &settings.proxy, clock).map_err(error(Channel::Gateway))?;
         providers.extend(gateways.providers());
         all.callbacks.extend(gateways.callbacks());
         for (channel, file) in &settings.templates {

@@ -353,6 +353,7 @@ impl Server {
     fn start_self_monitor(&self, config: &Config) -> Result<(), Error> {
         let host = LocalMonitorHost::new(
             config.watch.clone(),
+            &config.deliver.proxy,
             self.sources.transports.email.clone(),
             Arc::clone(&self.sources),
             Arc::clone(self.sender.metrics()),

@@ -15,6 +15,7 @@ use url::{Origin, Url};
 
 use super::fields;
 use super::template::{Condition, Place, Template};
+use crate::Proxy;
 use crate::provider_client::{Answer, ProviderClient, read_secret};
 
 /// What conditions and receipts can use of an answer.
@@ -163,6 +164,7 @@ impl Http {
         settings: &Settings,
         timeout: Duration,
         secrets: &BTreeMap<String, String>,
+        proxy: &Proxy,
         clock: SharedClock,
     ) -> Result<Self, String> {
         let url = settings.url.render(&fields::sample(secrets))?;
@@ -173,7 +175,7 @@ impl Http {
         let read = |(name, file): &(String, PathBuf)| Ok::<_, String>((name.clone(), read_secret(file)?));
         let timeout = if settings.repeatable { timeout / TRIES } else { timeout };
         Ok(Self {
-            client: ProviderClient::new(timeout, clock.clone())?,
+            client: ProviderClient::new(timeout, proxy, clock.clone())?,
             basic_auth: settings.basic_auth.as_ref().map(read).transpose()?,
             settings: settings.clone(),
             origin: url.origin(),

@@ -28,6 +28,7 @@ use self::settings::Target;
 pub(super) use self::settings::read_all;
 use super::driver::{Addresses, Connection, Driver, Setup};
 use super::preview::Preview;
+use crate::Proxy;
 use pd_base::address::AddressError;
 use pd_base::clock::SharedClock;
 use pd_domain::channel::Channel;
@@ -86,9 +87,9 @@ pub(super) struct Gateways(Vec<Arc<Gateway>>);
 
 impl Gateways {
     /// Fails if a secret cannot be read.
-    pub(super) fn new(settings: &[Settings], clock: &SharedClock) -> Result<Self, String> {
+    pub(super) fn new(settings: &[Settings], proxy: &Proxy, clock: &SharedClock) -> Result<Self, String> {
         let new = |settings| {
-            Gateway::new(settings, clock)
+            Gateway::new(settings, proxy, clock)
                 .map(Arc::new)
                 .map_err(|reason| format!("{}: {reason}", settings.name))
         };
@@ -137,13 +138,15 @@ enum Sender {
 }
 
 impl Gateway {
-    fn new(settings: &Settings, clock: &SharedClock) -> Result<Self, String> {
+    fn new(settings: &Settings, proxy: &Proxy, clock: &SharedClock) -> Result<Self, String> {
         let secrets = settings.secret_files.iter().map(|(name, file)| Ok((name.clone(), read_secret(file)?)));
         let secrets = secrets.collect::<Result<BTreeMap<_, _>, String>>()?;
         let answers_secret = settings.answers.as_ref().map(|it| read_secret(&it.secret_file)).transpose()?;
         let (timeout, clock) = (settings.timeout, Arc::clone(clock));
         let sender = match &settings.target {
-            Target::Http(request) => Sender::Http(Box::new(Http::new(request, timeout, &secrets, clock)?)),
+            Target::Http(request) => {
+                Sender::Http(Box::new(Http::new(request, timeout, &secrets, proxy, clock)?))
+            }
             Target::Program(program) => Sender::Program(Program::new(program, timeout, clock)),
         };
         let password = match &sender {

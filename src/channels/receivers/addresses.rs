@@ -44,11 +44,19 @@ impl AddressPolicy {
         if allowed(address) || inside.is_some_and(allowed) {
             return Ok(());
         }
-        let kind = match (address, inside) {
-            (_, Some(inside)) => special(inside).or_else(|| obsolete_embedding(address)),
-            (address, None) => special(address),
-        };
-        kind.map_or(Ok(()), |kind| Err(ForbiddenAddress { address, kind, channel: self.channel }))
+        kind(address).map_or(Ok(()), |kind| Err(ForbiddenAddress { address, kind, channel: self.channel }))
+    }
+}
+
+pub(super) fn is_public(address: IpAddr) -> bool {
+    kind(address).is_none()
+}
+
+/// What kind of address it is, or the IPv4 address inside it, unless that is public.
+fn kind(address: IpAddr) -> Option<&'static str> {
+    match embedded(address) {
+        Some(inside) => special_v4(inside).or_else(|| obsolete_embedding(address)),
+        None => special(address),
     }
 }
 

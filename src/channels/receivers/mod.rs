@@ -2,6 +2,9 @@
 
 mod addresses;
 mod resolver;
+mod route;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,12 +15,13 @@ use pd_base::config::{Cidr, Section, timeout};
 use pd_domain::channel::Channel;
 use pd_pipeline::notify::transport::Outcome;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
-use reqwest::{RequestBuilder, Response, StatusCode, Url, redirect};
-use url::Host;
+use reqwest::{Client, RequestBuilder, Response, StatusCode, Url, redirect};
 
 use self::addresses::{AddressPolicy, ForbiddenAddress};
-use self::resolver::Resolver;
+use self::resolver::{Lookup, Resolver};
+use self::route::{LOOKUP_TIMEOUT, NoRoute, Route, Router};
 use super::http_client::causes;
+use super::proxy::{Proxy, refused_login};
 use super::text;
 
 /// Maximum size of a response that is read so that its connection can be reused.
@@ -52,8 +56,10 @@ impl Settings {
 #[derive(Debug)]
 pub(super) struct Receivers {
     channel: Channel,
-    client: reqwest::Client,
-    address_policy: Arc<AddressPolicy>,
+    direct: Client,
+    /// `None`: there is no proxy.
+    proxied: Option<Client>,
+    router: Router,
     timeout: Duration,
     clock: SharedClock,
 }
@@ -63,27 +69,42 @@ impl Receivers {
     pub(super) fn new(
         channel: Channel,
         settings: Settings,
+        proxy: &Proxy,
         clock: SharedClock,
     ) -> Result<Self, reqwest::Error> {
-        let address_policy = Arc::new(AddressPolicy::new(channel, settings.allow));
-        let client = reqwest::Client::builder()
-            .user_agent(concat!("pd/", env!("CARGO_PKG_VERSION")))
-            .dns_resolver(Arc::new(Resolver::new(Arc::clone(&address_policy))))
-            // A proxy would connect on our behalf, to addresses that it resolves itself.
-            .no_proxy()
-            .redirect(redirect::Policy::none())
-            .http1_only()
-            .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
-            .pool_idle_timeout(IDLE_TIME)
-            // Shorter than the whole attempt: without a connection, nothing was delivered for certain.
-            .connect_timeout(settings.timeout * 2 / 3)
-            .build()?;
-        Ok(Self { channel, client, address_policy, timeout: settings.timeout, clock })
+        Self::with_lookup(channel, settings, proxy, resolver::SYSTEM, clock)
+    }
+
+    fn with_lookup(
+        channel: Channel,
+        Settings { allow, timeout }: Settings,
+        proxy: &Proxy,
+        lookup: Lookup,
+        clock: SharedClock,
+    ) -> Result<Self, reqwest::Error> {
+        let policy = Arc::new(AddressPolicy::new(channel, allow));
+        let builder = |proxy: &Proxy| {
+            proxy
+                .client_builder()
+                .redirect(redirect::Policy::none())
+                .http1_only()
+                .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
+                .pool_idle_timeout(IDLE_TIME)
+                // Shorter than the whole attempt: without a connection, nothing was delivered for certain.
+                .connect_timeout(timeout * 2 / 3)
+        };
+        let resolver = Arc::new(Resolver::new(lookup, Arc::clone(&policy)));
+        let direct = builder(&Proxy::default()).dns_resolver(resolver).build()?;
+        // It resolves only the proxy's name, which may be a private one.
+        let proxied = proxy.is_set().then(|| builder(proxy).build()).transpose()?;
+        let router = Router::new(policy, proxy.clone(), lookup, Arc::clone(&clock));
+        Ok(Self { channel, direct, proxied, router, timeout, clock })
     }
 
     /// Maximum time of an attempt.
     pub(super) fn timeout(&self) -> Duration {
-        self.timeout + ANSWER_REST_MAX
+        let lookup = if self.proxied.is_some() { LOOKUP_TIMEOUT } else { Duration::ZERO };
+        lookup + self.timeout + ANSWER_REST_MAX
     }
 
     /// Posts JSON once; `complete` adds what else the request needs.
@@ -104,11 +125,11 @@ impl Receivers {
         complete: impl FnOnce(RequestBuilder) -> RequestBuilder,
         explain: impl FnOnce(StatusCode) -> Option<&'static str>,
     ) -> Outcome {
-        let url = match self.target(address) {
-            Ok(url) => url,
-            Err(reason) => return permanent(&reason),
+        let (url, client) = match self.target(address).await {
+            Ok(target) => target,
+            Err(outcome) => return outcome,
         };
-        let request = complete(self.client.post(url).header(CONTENT_TYPE, "application/json")).body(body);
+        let request = complete(client.post(url.clone()).header(CONTENT_TYPE, "application/json")).body(body);
         let clock = self.clock.as_ref();
         match within(clock, self.timeout, request.send()).await {
             Some(Ok(response)) => {
@@ -119,27 +140,35 @@ impl Receivers {
                 within(clock, ANSWER_REST_MAX, drain(response)).await;
                 outcome
             }
-            Some(Err(error)) => self.failed(error, address),
+            Some(Err(error)) => {
+                self.router.forget(&url);
+                self.failed(error, address)
+            }
             None => self.unconfirmed(None, &format!("no answer within {} ms", self.timeout.as_millis())),
         }
     }
 
-    /// The URL, if it is allowed. A host name is checked when it is resolved.
-    fn target(&self, address: &str) -> Result<Url, String> {
+    /// The URL with the client that may reach it, or else the outcome.
+    async fn target(&self, address: &str) -> Result<(Url, &Client), Outcome> {
         // Older releases stored addresses that need normalising.
-        let url = url(address).map_err(|refused| format!("invalid URL: {}", refused.why))?;
-        let url: Url = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
-        let checked = match url.host() {
-            Some(Host::Ipv4(address)) => self.address_policy.check(address.into()),
-            Some(Host::Ipv6(address)) => self.address_policy.check(address.into()),
-            Some(Host::Domain(_)) | None => Ok(()),
-        };
-        checked.map_err(refused)?;
-        Ok(url)
+        let url = url(address).map_err(|refused| permanent(&format!("invalid URL: {}", refused.why)))?;
+        let url: Url = url.parse().map_err(|error| permanent(&format!("invalid URL: {error}")))?;
+        let route = self.router.route(&url).await.inspect_err(|_| self.router.forget(&url));
+        match (route, &self.proxied) {
+            (Ok(Route::Proxy), Some(proxied)) => Ok((url, proxied)),
+            (Ok(Route::Direct | Route::Proxy), _) => Ok((url, &self.direct)),
+            (Err(NoRoute::Forbidden(refusal)), _) => Err(permanent(&refused(refusal))),
+            (Err(unresolved @ NoRoute::Unresolved), _) => {
+                Err(retry(None, &format!("not sent: {unresolved}")))
+            }
+        }
     }
 
     fn response_outcome(&self, response: &Response) -> Outcome {
         let status = response.status();
+        if let Some(outcome) = refused_login(status) {
+            return outcome;
+        }
         let said = format!("the receiver answered {status}");
         match status {
             status if status.is_success() => Outcome::Sent { receipt: status.to_string() },

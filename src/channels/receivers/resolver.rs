@@ -3,31 +3,38 @@
 //! The client connects to exactly these, so that a name cannot point elsewhere between the check and the use.
 
 use std::error::Error;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
 use super::addresses::{AddressPolicy, ForbiddenAddress};
 
-/// The system's resolver, filtered.
+/// Finds the addresses of a name. Their port is 0: the connector sets it later.
+pub(super) type Lookup = fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
+
+pub(super) const SYSTEM: Lookup =
+    |name| Box::pin(async move { Ok(tokio::net::lookup_host((name, 0)).await?.collect()) });
+
+/// A lookup, filtered.
 pub(super) struct Resolver {
+    lookup: Lookup,
     address_policy: Arc<AddressPolicy>,
 }
 
 impl Resolver {
-    pub(super) fn new(address_policy: Arc<AddressPolicy>) -> Self {
-        Self { address_policy }
+    pub(super) fn new(lookup: Lookup, address_policy: Arc<AddressPolicy>) -> Self {
+        Self { lookup, address_policy }
     }
 }
 
 impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
-        let policy = self.address_policy.clone();
+        let (policy, found) = (self.address_policy.clone(), (self.lookup)(name.as_str().to_owned()));
         Box::pin(async move {
-            // The connector sets the port later.
-            let found: Vec<SocketAddr> = tokio::net::lookup_host((name.as_str(), 0)).await?.collect();
-            let reachable = filter(&policy, found)?;
+            let reachable = filter(&policy, found.await?)?;
             Ok(Box::new(reachable.into_iter()) as Addrs)
         })
     }

@@ -18,6 +18,7 @@ use tokio::sync::{Mutex, mpsc};
 use url::form_urlencoded;
 
 use super::blocks::escape;
+use crate::Proxy;
 use crate::answers::{Awaited, Callback, CallbackError, CallbackResponse, Callbacks, Poll, Polled, Received};
 use crate::provider_client::ProviderClient;
 
@@ -143,8 +144,8 @@ pub(super) struct Replies {
 
 impl Replies {
     /// Fails if the system's certificates cannot be read.
-    pub(super) fn new(timeout: Duration, clock: SharedClock) -> Result<Self, String> {
-        let client = ProviderClient::new(timeout, Arc::clone(&clock))?;
+    pub(super) fn new(timeout: Duration, proxy: &Proxy, clock: SharedClock) -> Result<Self, String> {
+        let client = ProviderClient::new(timeout, proxy, Arc::clone(&clock))?;
         let (sender, queue) = mpsc::channel(QUEUE_MAX);
         Ok(Self { client, sender, queue: Mutex::new(queue), clock })
     }
@@ -214,7 +215,7 @@ mod tests {
                     &trigger_id=398738663015.47445629121.803a0bc887a14d10d2c447fce8b6703c";
         let signature = "v0=a2114d57b48eac39b9ad189dd8316235a7b4a8d21a10bd27519666489c69b503";
         let read = |now: i64, at: &str, signature: &str, body: &str| {
-            let replies = Replies::new(POLL_TIME, Arc::new(SystemClock::new())).unwrap();
+            let replies = Replies::new(POLL_TIME, &Proxy::default(), Arc::new(SystemClock::new())).unwrap();
             let secret = "8f742231b10e8888abcd99yyyzzz85a5".to_owned();
             let buttons = Buttons::new(secret, Arc::new(replies), Arc::new(At(now)));
             let mut headers = HeaderMap::new();

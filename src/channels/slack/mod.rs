@@ -109,21 +109,22 @@ fn id_in(text: &str) -> Option<&str> {
 }
 
 fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
-    let clock = deps.clock;
-    let web_api =
-        |token: &Path| WebApi::new(&settings.url, read_secret(token)?, settings.timeout, Arc::clone(clock));
+    let (proxy, clock) = (&deps.settings.proxy, deps.clock);
+    let web_api = |token: &Path| {
+        WebApi::new(&settings.url, read_secret(token)?, settings.timeout, proxy, Arc::clone(clock))
+    };
     let signing_secret = settings.signing_secret_file.as_deref().map(read_secret).transpose()?;
     let app_api = settings.app_token_file.as_deref().map(web_api).transpose()?;
     let has_buttons = signing_secret.is_some() || app_api.is_some();
     let messenger = Messenger::new(web_api(&settings.token_file)?, has_buttons, Arc::clone(clock));
     let mut connection = Connection::providers(vec![Provider::new("slack", Arc::new(messenger))]);
     if let Some(secret) = signing_secret {
-        let replies = Arc::new(Replies::new(settings.timeout, Arc::clone(clock))?);
+        let replies = Arc::new(Replies::new(settings.timeout, proxy, Arc::clone(clock))?);
         connection.polled.push(Arc::<Replies>::clone(&replies));
         connection.callbacks.push(Arc::new(Buttons::new(secret, replies, Arc::clone(clock))));
     }
     if let Some(api) = app_api {
-        connection.polled.push(Arc::new(Socket::new(api, settings.timeout, Arc::clone(clock))?));
+        connection.polled.push(Arc::new(Socket::new(api, settings.timeout, proxy, Arc::clone(clock))?));
     }
     Ok(connection)
 }

@@ -24,6 +24,7 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 
 use super::buttons::{Replies, Reply, pressed};
 use super::web_api::{CallError, WebApi};
+use crate::Proxy;
 use crate::answers::{Awaited, Poll, Polled, Received};
 use crate::http_client::causes;
 
@@ -57,15 +58,20 @@ struct Connection {
 
 impl Socket {
     /// Fails if the system's certificates cannot be read.
-    pub(super) fn new(api: WebApi, timeout: Duration, clock: SharedClock) -> Result<Self, String> {
-        let http = Client::builder()
-            .user_agent(concat!("pd/", env!("CARGO_PKG_VERSION")))
+    pub(super) fn new(
+        api: WebApi,
+        timeout: Duration,
+        proxy: &Proxy,
+        clock: SharedClock,
+    ) -> Result<Self, String> {
+        let http = proxy
+            .client_builder()
             .redirect(redirect::Policy::none())
             // Only this version can hand over its connection.
             .http1_only()
             .build()
             .map_err(|error| error.to_string())?;
-        let replies = Replies::new(timeout, Arc::clone(&clock))?;
+        let replies = Replies::new(timeout, proxy, Arc::clone(&clock))?;
         Ok(Self { api, http, replies, timeout, clock, connection: Mutex::default() })
     }
 

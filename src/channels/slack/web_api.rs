@@ -9,6 +9,7 @@ use reqwest::header::CONTENT_TYPE;
 use serde_json::Value;
 use url::Url;
 
+use crate::Proxy;
 use crate::provider_client::ProviderClient;
 
 pub(super) struct WebApi {
@@ -33,9 +34,10 @@ impl WebApi {
         url: &Url,
         token: String,
         timeout: Duration,
+        proxy: &Proxy,
         clock: SharedClock,
     ) -> Result<Self, String> {
-        Ok(Self { client: ProviderClient::new(timeout, clock)?, url: url.clone(), token })
+        Ok(Self { client: ProviderClient::new(timeout, proxy, clock)?, url: url.clone(), token })
     }
 
     /// Returns the answer of a call that succeeded. Slack answers 200 to others, too.

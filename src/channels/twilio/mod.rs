@@ -29,6 +29,7 @@ use super::answers::{Callbacks, Polled};
 use super::content::Content;
 use super::provider_client::{ProviderClient, read_secret};
 use super::providers::Provider;
+use crate::Proxy;
 
 /// In the configuration, in the status, and in the URL that Twilio calls.
 pub(super) const NAME: &str = "twilio";
@@ -53,7 +54,7 @@ pub(super) struct Services {
 }
 
 /// Fails if a secret cannot be read, or the system's certificates.
-pub(super) fn connect(settings: &Settings, clock: &SharedClock) -> Result<Services, String> {
+pub(super) fn connect(settings: &Settings, proxy: &Proxy, clock: &SharedClock) -> Result<Services, String> {
     let token = read_secret(&settings.token_file)?;
     let login = match &settings.key {
         Some((key, secret)) => (key.clone(), read_secret(secret)?),
@@ -61,7 +62,7 @@ pub(super) fn connect(settings: &Settings, clock: &SharedClock) -> Result<Servic
     };
     let path = format!("/2010-04-01/Accounts/{}/", settings.account);
     let twilio = Arc::new(Twilio {
-        client: ProviderClient::new(settings.timeout, Arc::clone(clock))?,
+        client: ProviderClient::new(settings.timeout, proxy, Arc::clone(clock))?,
         account: settings.url.join(&path).map_err(|error| error.to_string())?,
         login,
         callbacks: settings.callbacks,

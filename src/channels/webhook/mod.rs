@@ -20,6 +20,7 @@ use super::content::Content;
 use super::driver::{Addresses, Connection, Driver, Setup};
 use super::preview::Preview;
 use super::receivers::{Receivers, Settings, permanent};
+use crate::Proxy;
 
 /// Identifies the message; the same on each attempt.
 const ID_HEADER: &str = "x-webhook-id";
@@ -29,7 +30,11 @@ pub(crate) const DRIVER: Driver = Driver {
     addresses: Addresses::Text(address::url),
     preview: |message| Preview::json(Content::of(message).headline, &body(message)),
     setup: Setup::Shared(|deps| {
-        Connection::direct(Webhook::new(deps.settings.webhook.clone(), Arc::clone(deps.clock)))
+        Connection::direct(Webhook::new(
+            deps.settings.webhook.clone(),
+            &deps.settings.proxy,
+            Arc::clone(deps.clock),
+        ))
     }),
 };
 
@@ -48,8 +53,8 @@ pub struct Webhook(Receivers);
 
 impl Webhook {
     /// Fails if the system's certificates cannot be read.
-    pub fn new(settings: Settings, clock: SharedClock) -> Result<Self, reqwest::Error> {
-        Receivers::new(Channel::Webhook, settings, clock).map(Self)
+    pub fn new(settings: Settings, proxy: &Proxy, clock: SharedClock) -> Result<Self, reqwest::Error> {
+        Receivers::new(Channel::Webhook, settings, proxy, clock).map(Self)
     }
 }
 

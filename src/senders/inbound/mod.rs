@@ -48,6 +48,8 @@ pub struct Deps {
     pub calls: Option<Calls>,
     /// Gets the requests for Amazon's SNS, instead of Amazon's own hosts.
     pub sns_url: Option<Url>,
+    /// For the requests to SNS.
+    pub proxy: pd_channels::Proxy,
     /// The domain of the mails that this installation sends.
     pub mail_domain: Option<String>,
     pub reply_to: Option<ReplyAddress>,

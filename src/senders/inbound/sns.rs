@@ -83,7 +83,10 @@ impl Inbound {
         target.set_query(url.query());
         let answer = async {
             let _running = self.amazon.requests.try_acquire()?;
-            let client = reqwest::Client::builder()
+            let client = self
+                .deps
+                .proxy
+                .client_builder()
                 .redirect(reqwest::redirect::Policy::none())
                 .timeout(TIMEOUT)
                 .build()?;

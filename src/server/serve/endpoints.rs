@@ -112,6 +112,7 @@ impl Server {
             public_url: config.public_url.as_ref().unwrap_or(&self.url).clone(),
             calls: config.deliver.twilio.as_ref().map(Calls::new).transpose().map_err(Error::Calls)?,
             sns_url: config.sns_url.clone(),
+            proxy: config.deliver.proxy.clone(),
             mail_domain: email.map(|it| it.from.email.domain().to_owned()),
             reply_to: email.and_then(|it| it.reply_to.clone()),
             mails_per_minute: config.smtp.mails_per_minute,

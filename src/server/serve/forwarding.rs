@@ -15,6 +15,7 @@ impl Server {
             (self.incidents.state.clone(), self.commands.clone(), config.deliver.webhook.clone());
         let (clock, ids) = (Arc::clone(&self.world.clock), Arc::clone(&self.world.ids));
         let (keyring, node) = (Arc::clone(&self.data_dir.keyring), self.data_dir.node.as_str().into());
+        let proxy = config.deliver.proxy.clone();
         let events = RawEvents::new(Arc::clone(&self.stores.doors), Arc::clone(&self.stores.archive));
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
             // Most installations have none, and need neither its client nor its timer.
@@ -23,7 +24,7 @@ impl Server {
             }
             let installation: String =
                 keyring.fingerprint("forward").chars().filter(char::is_ascii_alphanumeric).take(12).collect();
-            match Forwarder::new(settings, &installation, Arc::clone(&clock)) {
+            match Forwarder::new(settings, &installation, &proxy, Arc::clone(&clock)) {
                 Ok(forwarder) => {
                     let client = Box::new(forwarder);
                     Forwarding { state, commands, events, client, keyring, node, clock, ids }.run().await

@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::Ids;
 use pd_base::time::Timestamp;
+use pd_channels::Proxy;
 use pd_channels::email::{Email, PlainMail as Mail};
 use pd_channels::http_client::{self, HttpClient};
 use pd_domain::channel::Provider;
@@ -109,6 +110,7 @@ pub(crate) struct LocalMonitorHost {
 impl LocalMonitorHost {
     pub(crate) fn new(
         settings: config::Watch,
+        proxy: &Proxy,
         email: Option<Arc<Email>>,
         sources: Arc<StatusSources>,
         messages: Arc<Metrics>,
@@ -116,7 +118,8 @@ impl LocalMonitorHost {
         store_health: watch::Receiver<StoreHealth>,
     ) -> Result<Self, Error> {
         let clock = Arc::clone(&sources.clock);
-        let http = HttpClient::new(TIMEOUT, clock).map_err(|error| Error::SelfMonitor(error.to_string()))?;
+        let http =
+            HttpClient::new(TIMEOUT, proxy, clock).map_err(|error| Error::SelfMonitor(error.to_string()))?;
         Ok(Self { sources, messages, events, store_health, http, email, settings })
     }
 

@@ -5,6 +5,7 @@ mod gateway;
 mod notices;
 mod ntfy;
 mod paging;
+mod proxy;
 mod pushover;
 mod slack;
 mod teams;

@@ -80,7 +80,7 @@ async fn send(server: &Server, topic: &str, token: Option<&str>, hangs: bool) ->
     let settings = Settings { server: Some(server.url().parse().unwrap()), token_file: None, receivers };
     let mut message = fixture::message_to(topic);
     message.to.secret = token.map(str::to_owned);
-    Ntfy::new(&settings, clock()).unwrap().send(&message).await
+    Ntfy::new(&settings, &pd_channels::Proxy::default(), clock()).unwrap().send(&message).await
 }
 
 #[test]
@@ -120,7 +120,12 @@ async fn a_long_page_reaches_an_iphone() {
     let server = Server::start();
     let receivers =
         receivers::Settings { allow: vec!["127.0.0.0/8".parse().unwrap()], timeout: super::timeout(false) };
-    let ntfy = Ntfy::new(&Settings { server: None, token_file: None, receivers }, clock()).unwrap();
+    let ntfy = Ntfy::new(
+        &Settings { server: None, token_file: None, receivers },
+        &pd_channels::Proxy::default(),
+        clock(),
+    )
+    .unwrap();
     let mut message = fixture::message_to(format!("{}/oncall-x7", server.url()));
     let trace = "  at com.example.shop.checkout.PaymentService.<init>(PaymentService.java:217) ~[shop-checkout-4.2.jar:4.2]\n";
     Arc::make_mut(&mut message.about_mut()[0].incident).details = Some(trace.repeat(35).into());

@@ -19,7 +19,7 @@ const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn webhook(allow: &[&str], timeout: Duration) -> Webhook {
     let allow = allow.iter().map(|range| range.parse().unwrap()).collect();
-    Webhook::new(Settings { allow, timeout }, clock()).unwrap()
+    Webhook::new(Settings { allow, timeout }, &pd_channels::Proxy::default(), clock()).unwrap()
 }
 
 #[tokio::test]

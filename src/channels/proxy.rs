@@ -1,0 +1,256 @@
+//! The proxy of all HTTP requests that the server makes: that of `[deliver]`, or else that of the environment.
+
+use std::fmt;
+use std::net::IpAddr;
+
+use pd_base::config::{Cidr, Section};
+use pd_pipeline::notify::transport::Outcome;
+use reqwest::{ClientBuilder, StatusCode};
+use url::{Host, Url};
+
+const EXPECTED: &str = "expected the URL of an HTTP proxy, such as \"http://proxy.example.com:3128\"";
+
+/// [`Proxy::default`] is no proxy.
+#[derive(Clone, Debug, Default)]
+pub struct Proxy {
+    /// For `http` URLs.
+    http: Option<ProxyUrl>,
+    /// For `https` URLs.
+    https: Option<ProxyUrl>,
+    exceptions: Vec<Exception>,
+    /// Variables of the environment whose value is no HTTP proxy.
+    ignored: Vec<String>,
+}
+
+/// It may contain a password, so only its host and port are shown.
+#[derive(Clone)]
+struct ProxyUrl(Url);
+
+/// Hosts that are reached directly.
+#[derive(Clone, Debug)]
+enum Exception {
+    All,
+    /// Only for URLs with an address: names are not resolved for this.
+    Network(Cidr),
+    /// With all names below it; in lower case.
+    Domain(String),
+}
+
+impl Proxy {
+    /// Reads `proxy` and `no_proxy`. For a key that is absent, `environment` is asked for variables.
+    pub(crate) fn read(deliver: &mut Section<'_, '_>, environment: impl Fn(&str) -> Option<String>) -> Self {
+        let variable = |upper: &str| {
+            let set =
+                |name: String| environment(&name).filter(|it| !it.trim().is_empty()).map(|it| (name, it));
+            set(upper.to_owned()).or_else(|| set(upper.to_lowercase()))
+        };
+        let mut proxy = Self::default();
+        // Parsed afterwards, since the error of a value quotes it.
+        match deliver.text("proxy", |text| Ok(text.to_owned())).as_deref() {
+            Some("none") => {}
+            Some(text) => {
+                proxy.http = ProxyUrl::parse(text);
+                proxy.https.clone_from(&proxy.http);
+                if proxy.http.is_none() {
+                    deliver.report_key("proxy", "`proxy` is not valid", format!("{EXPECTED}, or \"none\""));
+                }
+            }
+            None => {
+                let mut url_in = |upper: &str| {
+                    let (name, value) = variable(upper)?;
+                    let url = ProxyUrl::parse(&value);
+                    proxy.ignored.extend(url.is_none().then_some(name));
+                    url
+                };
+                let all = url_in("ALL_PROXY");
+                (proxy.http, proxy.https) =
+                    (url_in("HTTP_PROXY").or(all.clone()), url_in("HTTPS_PROXY").or(all));
+            }
+        }
+        proxy.exceptions = deliver.texts("no_proxy", Exception::parse).unwrap_or_else(|| {
+            let list = variable("NO_PROXY").map(|(_, list)| list).unwrap_or_default();
+            // The list is for other programs, too, which know other forms.
+            list.split(',').filter_map(|entry| Exception::parse(entry).ok()).collect()
+        });
+        proxy
+    }
+
+    /// Logs what applies.
+    pub(crate) fn log(&self) {
+        for variable in &self.ignored {
+            tracing::warn!(variable, hint = EXPECTED, "a proxy of the environment is ignored");
+        }
+        for (scheme, url) in [("http", &self.http), ("https", &self.https)] {
+            if let Some(url) = url {
+                tracing::info!(scheme, proxy = ?url, "requests go through a proxy");
+            }
+        }
+    }
+
+    /// Every HTTP client of the server begins with this.
+    pub fn client_builder(&self) -> ClientBuilder {
+        let builder =
+            reqwest::Client::builder().user_agent(concat!("pd/", env!("CARGO_PKG_VERSION"))).no_proxy();
+        if !self.is_set() {
+            return builder;
+        }
+        let proxy = self.clone();
+        builder.proxy(reqwest::Proxy::custom(move |target| proxy.url_for(target).map(|url| url.0.clone())))
+    }
+
+    pub(crate) fn is_set(&self) -> bool {
+        self.http.is_some() || self.https.is_some()
+    }
+
+    pub(crate) fn applies_to(&self, target: &Url) -> bool {
+        self.url_for(target).is_some()
+    }
+
+    fn url_for(&self, target: &Url) -> Option<&ProxyUrl> {
+        let url = if target.scheme() == "https" { &self.https } else { &self.http };
+        let host = target.host()?;
+        url.as_ref().filter(|_| !self.exceptions.iter().any(|exception| exception.covers(&host)))
+    }
+}
+
+/// The outcome of a request that the proxy has not passed on for want of a login. That is a response only with `http`:
+/// with `https`, every refusal is a failure to connect.
+pub(crate) fn refused_login(status: StatusCode) -> Option<Outcome> {
+    (status == StatusCode::PROXY_AUTHENTICATION_REQUIRED).then(|| Outcome::Retry {
+        reason: format!("the proxy answered {status}"),
+        after: None,
+        todo: Some("correct the user name and the password in the proxy's URL"),
+    })
+}
+
+impl ProxyUrl {
+    /// Without a scheme, it is `http`.
+    fn parse(text: &str) -> Option<Self> {
+        let scheme = if text.contains("://") { "" } else { "http://" };
+        let url = Url::parse(&format!("{scheme}{}", text.trim())).ok()?;
+        // A `/`, `?` or `#` in a password ends the host early, which would then be the user's name.
+        let is_plain = url.path() == "/" && url.query().is_none() && url.fragment().is_none();
+        (is_plain && matches!(url.scheme(), "http" | "https")).then_some(Self(url))
+    }
+}
+
+impl fmt::Debug for ProxyUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.origin().ascii_serialization())
+    }
+}
+
+impl Exception {
+    fn parse(text: &str) -> Result<Self, String> {
+        let text = text.trim();
+        if text == "*" {
+            return Ok(Self::All);
+        }
+        if let Ok(network) = text.trim_matches(['[', ']']).parse() {
+            return Ok(Self::Network(network));
+        }
+        match Host::parse(text.trim_start_matches("*.").trim_matches('.')) {
+            Ok(Host::Domain(domain)) => Ok(Self::Domain(domain)),
+            Ok(Host::Ipv4(_) | Host::Ipv6(_)) | Err(_) => {
+                Err("expected a domain, an address or a network, without a port, or \"*\"".to_owned())
+            }
+        }
+    }
+
+    fn covers(&self, host: &Host<&str>) -> bool {
+        match (self, host) {
+            (Self::All, _) => true,
+            (Self::Network(network), Host::Ipv4(address)) => network.contains(IpAddr::V4(*address)),
+            (Self::Network(network), Host::Ipv6(address)) => network.contains(IpAddr::V6(*address)),
+            (Self::Domain(domain), Host::Domain(name)) => is_within(name, domain),
+            (Self::Network(_), Host::Domain(_)) | (Self::Domain(_), Host::Ipv4(_) | Host::Ipv6(_)) => false,
+        }
+    }
+}
+
+/// Whether a name is this domain, or below it.
+pub(crate) fn is_within(name: &str, domain: &str) -> bool {
+    name.trim_end_matches('.').strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use pd_base::config::{Error, Reader};
+
+    use super::*;
+
+    /// `environment` has words such as `HTTP_PROXY=p`.
+    pub(crate) fn read(keys: &str, environment: &str) -> Result<Proxy, Error> {
+        let variable = |name: &str| {
+            environment
+                .split(' ')
+                .find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
+                .map(str::to_owned)
+        };
+        Reader::new("pd.toml", keys).read(|section| Proxy::read(section, variable))
+    }
+
+    #[test]
+    fn the_configuration_comes_before_the_environment() {
+        for (keys, environment, target, expected) in [
+            ("", "", "https://a.example", ""),
+            ("", "HTTPS_PROXY=http://p:1", "https://a.example", "http://p:1"),
+            ("", "HTTPS_PROXY=http://p:1", "http://a.example", ""),
+            ("", "http_proxy=p:1", "http://a.example", "http://p:1"),
+            ("", "https_proxy=q:2 HTTPS_PROXY=https://p:1/", "https://a.example", "https://p:1"),
+            ("", "HTTPS_PROXY= https_proxy=q:2", "https://a.example", "http://q:2"),
+            ("", "all_proxy=q:2 HTTP_PROXY=p:1", "https://a.example", "http://q:2"),
+            ("", "all_proxy=q:2 HTTP_PROXY=p:1", "http://a.example", "http://p:1"),
+            ("", "ALL_PROXY=socks5://p:1", "https://a.example", ""),
+            ("proxy = 'http://c:3'", "HTTPS_PROXY=p:1", "https://a.example", "http://c:3"),
+            ("proxy = 'none'", "ALL_PROXY=p:1", "https://a.example", ""),
+            ("proxy = 'c:3'", "no_proxy=a.example", "https://a.example", ""),
+            ("no_proxy = []", "ALL_PROXY=p:1 NO_PROXY=*", "https://a.example", "http://p:1"),
+            ("no_proxy = ['a.example']", "ALL_PROXY=p:1", "https://a.example", ""),
+        ] {
+            let proxy = read(keys, environment).unwrap();
+            let found = proxy.url_for(&target.parse().unwrap()).map(|url| format!("{url:?}"));
+            assert_eq!(found.unwrap_or_default(), expected, "{keys} {environment} {target}");
+        }
+    }
+
+    #[test]
+    fn exceptions_are_domains_addresses_and_networks() {
+        for (list, host, is_direct) in [
+            ("*", "10.0.0.1", true),
+            ("b.example,A.example", "a.example:8080", true),
+            ("a.example", "x.a.example.", true),
+            (".a.example", "a.example", true),
+            ("*.a.example", "x.a.example", true),
+            ("a.example", "data.example", false),
+            (",,b:80,a.example", "a.example", true),
+            (",", "a.example", false),
+            ("10.0.0.0/8", "10.1.2.3", true),
+            ("10.0.0.1", "10.0.0.11", false),
+            ("::1", "[::1]:80", true),
+            ("127.0.0.1", "localhost", false),
+        ] {
+            let proxy = read("", &format!("ALL_PROXY=p:1 NO_PROXY={list}")).unwrap();
+            assert_eq!(
+                !proxy.applies_to(&format!("http://{host}").parse().unwrap()),
+                is_direct,
+                "{list} {host}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_login_is_never_shown() {
+        for url in
+            ["http://ann:s3cret@p:1", "socks5://ann:s3cret@p:1", "http://ann:12/s3cret@p:1", "ann:s3cret@"]
+        {
+            let configured = read(&format!("proxy = '{url}'"), "");
+            assert_eq!(configured.is_ok(), url == "http://ann:s3cret@p:1", "{url}");
+            let shown = format!("{configured:?} {:?}", read("", &format!("ALL_PROXY={url}")));
+            assert!(!shown.contains("ann") && !shown.contains("s3cret"), "{shown}");
+        }
+        assert_eq!(read("", "all_proxy=socks5://p:1").unwrap().ignored, ["all_proxy"]);
+    }
+}

@@ -1,0 +1,61 @@
+//! The proxy of the configuration and of the environment. The proxy passes nothing on, and every URL is on loopback.
+
+use std::sync::Arc;
+
+use pd_domain::channel::Channel;
+use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::rig::Rig;
+use pd_pipeline::notify::fixture;
+
+use super::paging::{SOON, page_by, transports};
+use super::{outcome_text, timeout_setting};
+
+#[tokio::test]
+async fn what_the_proxy_has_not_passed_on_is_no_unknown_outcome() {
+    for (scheme, reply, expected) in [
+        ("http", Reply::Normal, "sent"),
+        ("http", Reply::Status(407), "retry"),
+        // This may be the gateway's own answer.
+        ("http", Reply::Status(502), "unknown"),
+        ("https", Reply::Status(407), "retry"),
+        ("https", Reply::Status(502), "retry"),
+        ("https", Reply::Reset, "retry"),
+        ("https", Reply::Hang, "retry"),
+    ] {
+        let (proxy, gateway) = (Server::start(), Server::start());
+        proxy.reply_with(reply.clone());
+        let config = format!(
+            "[deliver]\nproxy = \"http://ann:s3cret@{}\"\nno_proxy = []\n\
+             [deliver.gateway.chat]\nurl = \"{scheme}://{}/send\"\nbody = '{{}}'\n{}",
+            proxy.address(),
+            gateway.address(),
+            timeout_setting(false)
+        );
+        let transport = Arc::clone(&transports(&config).by_channel[&Channel::Gateway]);
+        let (outcome, text) = outcome_text(&transport.send(&fixture::message_to("chat:ann")).await);
+        assert_eq!(outcome, expected, "{scheme} {reply:?}: {text}");
+        assert!(!text.contains("s3cret"), "{text}");
+        let request = &proxy.wait_for(1, SOON)[0];
+        assert!(request.path.contains(&gateway.address().to_string()), "{request:?}");
+        assert_eq!(request.header("proxy-authorization"), "Basic YW5uOnMzY3JldA==");
+        assert_eq!(gateway.connections(), 0);
+    }
+}
+
+#[test]
+fn the_environment_names_the_proxy_and_allowed_receivers_are_reached_without_it() {
+    let (proxy, watcher, receiver) = (Server::start(), Server::start(), Server::start());
+    let mut rig = Rig::prepare(&format!(
+        "[deliver.webhook]\nallow = [\"127.0.0.1\"]\n[watch]\nheartbeat = \"{}\"\nheartbeat_every = \"1s\"\n",
+        watcher.url()
+    ));
+    rig.set_env("http_proxy", &format!("http://ann:s3cret@{}", proxy.address()));
+    rig.up();
+    page_by(&rig, "webhook_contact_method", "bob", &receiver.url(), None);
+    rig.trigger("db");
+    receiver.wait_for(1, SOON);
+    let proxied = proxy.wait_for(1, SOON);
+    assert!(proxied.iter().all(|request| request.path == watcher.url()), "{proxied:?}");
+    assert_eq!(watcher.connections(), 0);
+    assert!(!rig.output().contains("s3cret"), "{}", rig.output());
+}
