@@ -128,11 +128,23 @@ pub struct SendLimits {
     pub sending: usize,
     /// Messages that are being sent to one destination.
     pub per_destination: usize,
+    /// Claimed messages to one destination; `None`: it may have all of the channel's.
+    pub claimed_per_destination: Option<usize>,
 }
 
 impl SendLimits {
     /// For receivers that do not recognise repeats.
-    const FEW: Self = Self { claimed: 16, claimed_max: 16, sending: 8, per_destination: 8 };
+    const FEW: Self =
+        Self { claimed: 16, claimed_max: 16, sending: 8, per_destination: 8, claimed_per_destination: None };
+
+    /// As few for each provider that addresses name. A good one has room beside seven that hang.
+    const FEW_EACH: Self = Self {
+        claimed: 8 * Self::FEW.claimed,
+        claimed_max: 8 * Self::FEW.claimed,
+        sending: 8 * Self::FEW.sending,
+        per_destination: Self::FEW.sending,
+        claimed_per_destination: Some(Self::FEW.claimed),
+    };
 }
 
 impl Channel {
@@ -173,7 +185,13 @@ impl Channel {
                 updates: false,
                 for_teams: false,
                 has_details: true,
-                limits: SendLimits { claimed: 256, claimed_max: 1024, sending: 128, per_destination: 64 },
+                limits: SendLimits {
+                    claimed: 256,
+                    claimed_max: 1024,
+                    sending: 128,
+                    per_destination: 64,
+                    claimed_per_destination: None,
+                },
                 privacy: Some(PrivateData::Credential),
                 extra: Some(ExtraField::Secret),
                 needs_code: false,
@@ -194,7 +212,13 @@ impl Channel {
                 for_teams: false,
                 has_details: false,
                 // A terminal accepts pages as fast as they are claimed, so only the number of claims limits them.
-                limits: SendLimits { claimed: 256, claimed_max: 1024, sending: 1, per_destination: 1 },
+                limits: SendLimits {
+                    claimed: 256,
+                    claimed_max: 1024,
+                    sending: 1,
+                    per_destination: 1,
+                    claimed_per_destination: None,
+                },
                 privacy: None,
                 extra: None,
                 needs_code: false,
@@ -237,7 +261,7 @@ impl Channel {
                 updates: false,
                 for_teams: true,
                 has_details: true,
-                limits: SendLimits::FEW,
+                limits: SendLimits::FEW_EACH,
                 privacy: Some(PrivateData::Credential),
                 extra: Some(ExtraField::Secret),
                 needs_code: true,
@@ -253,11 +277,13 @@ impl Channel {
             }
             Self::Teams => ChannelSpec {
                 provider: Provider::PerAddress,
+                limits: SendLimits::FEW_EACH,
                 canary: Some("https://pd.invalid/drill"),
                 ..Self::app("teams_contact_method", "Microsoft Teams")
             },
             Self::Gateway => ChannelSpec {
                 provider: Provider::PerAddress,
+                limits: SendLimits::FEW_EACH,
                 reports: true,
                 hourly_max: Some(60),
                 ..Self::app("gateway_contact_method", "Gateway")

@@ -7,6 +7,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::NotificationId;
+use crate::id::ContactMethodId;
 use crate::incident::CancelReason;
 use crate::incidents;
 use crate::user::Channel;
@@ -23,6 +24,13 @@ pub enum Input {
         /// Number of messages it can send now, per channel; a bundle counts as one.
         channels: Vec<(Channel, usize)>,
         /// Notifications that it leaves to other processes for now.
+        leaves: Arc<BTreeSet<NotificationId>>,
+    },
+    /// The same for certain contact methods only, whose provider has room: for a message each time that one is named.
+    CapacityFor {
+        process: Uuid,
+        channel: Channel,
+        contacts: Vec<ContactMethodId>,
         leaves: Arc<BTreeSet<NotificationId>>,
     },
     /// The outcome of notifications that a process had claimed.

@@ -184,7 +184,7 @@ impl State {
     /// few more contact methods than `leaves` has entries.
     pub fn first_send(&self, channel: Channel, leaves: &BTreeSet<NotificationId>) -> Option<FirstSend> {
         let ranks = [Rank::Urgent, Rank::Ordinary].into_iter();
-        ranks.filter_map(|rank| self.first_of(channel, rank, leaves)).min_by_key(|first| first.at)
+        ranks.filter_map(|rank| self.sends(channel, rank, leaves).next()).min_by_key(|first| first.at)
     }
 
     /// The same in the order of sending: of what is due at `now`, urgent notifications come first.
@@ -194,12 +194,42 @@ impl State {
         leaves: &BTreeSet<NotificationId>,
         now: Timestamp,
     ) -> Option<FirstSend> {
-        let urgent = self.first_of(channel, Rank::Urgent, leaves).filter(|first| first.at <= now);
-        urgent.or_else(|| self.first_send(channel, leaves))
+        self.next_claim_where(channel, leaves, now, |_| true)
     }
 
-    fn first_of(&self, channel: Channel, rank: Rank, leaves: &BTreeSet<NotificationId>) -> Option<FirstSend> {
-        self.ready.get(&(channel, rank))?.iter().find_map(|(at, contact)| {
+    /// The same among those for which there is room.
+    pub fn next_claim_where(
+        &self,
+        channel: Channel,
+        leaves: &BTreeSet<NotificationId>,
+        now: Timestamp,
+        has_room: impl Fn(&FirstSend) -> bool,
+    ) -> Option<FirstSend> {
+        let first = |rank| self.sends(channel, rank, leaves).find(&has_room);
+        let urgent = first(Rank::Urgent);
+        let earliest = || urgent.into_iter().chain(first(Rank::Ordinary)).min_by_key(|first| first.at);
+        urgent.filter(|first| first.at <= now).or_else(earliest)
+    }
+
+    /// The next notification of each contact method and rank that is due, in the order of sending.
+    pub fn due_sends(
+        &self,
+        channel: Channel,
+        leaves: &BTreeSet<NotificationId>,
+        now: Timestamp,
+    ) -> impl Iterator<Item = FirstSend> {
+        let due = move |rank| self.sends(channel, rank, leaves).take_while(move |send| send.at <= now);
+        due(Rank::Urgent).chain(due(Rank::Ordinary))
+    }
+
+    /// The next notification of this rank of each contact method, the earliest first.
+    fn sends(
+        &self,
+        channel: Channel,
+        rank: Rank,
+        leaves: &BTreeSet<NotificationId>,
+    ) -> impl Iterator<Item = FirstSend> {
+        self.ready.get(&(channel, rank)).into_iter().flatten().filter_map(move |(at, contact)| {
             let (_, id) = self.queues.get(&(channel, *contact))?.of(rank).first()?;
             (!leaves.contains(&id)).then_some(FirstSend { at: *at, rank, contact: *contact, id })
         })

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
+use pd_domain::incidents::fact::PageContact;
 use pd_domain::incidents::state::State;
 use pd_domain::purpose::Purpose;
 use pd_domain::recipient::Recipient;
@@ -26,15 +27,23 @@ impl Addressee {
         claim: &Claim,
         keyring: &Keyring,
     ) -> Result<Option<Self>, keyring::Error> {
-        let Recipient::User(user) = claim.recipient else {
-            return Self::of_object(state, claim.recipient, keyring);
+        Self::of_contact(state, claim.recipient, &claim.contact, keyring)
+    }
+
+    /// The same for a notification that need not be claimed.
+    pub(super) fn of_contact(
+        state: &State,
+        recipient: Recipient,
+        contact: &PageContact,
+        keyring: &Keyring,
+    ) -> Result<Option<Self>, keyring::Error> {
+        let Recipient::User(user) = recipient else {
+            return Self::of_object(state, recipient, keyring);
         };
         let Some(user) = state.users.get(&user) else { return Ok(None) };
-        let latest =
-            user.contact_method(claim.contact.id).filter(|method| method.channel == claim.contact.channel);
-        let (address, secret) = latest.map_or((&claim.contact.address, &claim.contact.secret), |method| {
-            (&method.address, &method.secret)
-        });
+        let latest = user.contact_method(contact.id).filter(|method| method.channel == contact.channel);
+        let (address, secret) =
+            latest.map_or((&contact.address, &contact.secret), |method| (&method.address, &method.secret));
         let address = match latest.and_then(|method| method.country_code) {
             Some(code) => format!("+{code}{}", keyring.open(&user.key, address)?),
             None => keyring.open(&user.key, address)?,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
+use pd_base::mutex::Mutex;
 use pd_domain::channel::{Channel, SendLimits};
 
 /// With a fast provider, as much is claimed as it can send in this time: each claim has to be durable first, which may
@@ -24,6 +25,8 @@ pub(super) struct SendCapacity {
 #[derive(Debug, Default)]
 struct Usage {
     claimed: AtomicUsize,
+    /// Where the channel limits that; without destinations that have none.
+    claimed_by_destination: Mutex<BTreeMap<String, usize>>,
     /// Messages sent since `measured_from`, and a second in the window before.
     sent: AtomicUsize,
     per_second: AtomicUsize,
@@ -74,11 +77,22 @@ impl SendCapacity {
         self.closed.store(true, SeqCst);
     }
 
-    pub(super) fn acquire(self: &Arc<Self>, channel: Channel) -> SendPermit {
+    pub(super) fn claimed_by_destination(&self, channel: Channel) -> BTreeMap<String, usize> {
+        self.channels
+            .get(&channel)
+            .map(|usage| usage.claimed_by_destination.lock().clone())
+            .unwrap_or_default()
+    }
+
+    /// `destination` is given where the channel limits the claims of each.
+    pub(super) fn acquire(self: &Arc<Self>, channel: Channel, destination: Option<String>) -> SendPermit {
         if let Some(usage) = self.channels.get(&channel) {
             usage.claimed.fetch_add(1, SeqCst);
+            if let Some(destination) = &destination {
+                *usage.claimed_by_destination.lock().entry(destination.clone()).or_default() += 1;
+            }
         }
-        SendPermit { capacity: Arc::clone(self), channel }
+        SendPermit { capacity: Arc::clone(self), channel, destination }
     }
 
     pub(super) fn note_circuit(&self, channel: Channel, open_until: Option<Duration>) {
@@ -109,12 +123,17 @@ fn millis(at: Duration) -> u64 {
 pub(super) struct SendPermit {
     capacity: Arc<SendCapacity>,
     channel: Channel,
+    destination: Option<String>,
 }
 
 impl Drop for SendPermit {
     fn drop(&mut self) {
-        if let Some(usage) = self.capacity.channels.get(&self.channel) {
-            usage.claimed.fetch_sub(1, SeqCst);
+        let Some(usage) = self.capacity.channels.get(&self.channel) else { return };
+        usage.claimed.fetch_sub(1, SeqCst);
+        let Some(destination) = self.destination.take() else { return };
+        let mut claimed = usage.claimed_by_destination.lock();
+        if let Some(others) = claimed.remove(&destination).map(|all| all - 1).filter(|others| *others > 0) {
+            claimed.insert(destination, others);
         }
     }
 }
@@ -128,13 +147,13 @@ mod tests {
         let capacity = Arc::new(SendCapacity::new());
         let free = |ms| capacity.free(Channel::Email, Duration::from_millis(ms));
         assert_eq!(free(0), 16);
-        let permits: Vec<_> = (0..20).map(|_| capacity.acquire(Channel::Email)).collect();
+        let permits: Vec<_> = (0..20).map(|_| capacity.acquire(Channel::Email, None)).collect();
         assert_eq!(free(0), 0);
         drop(permits);
         assert_eq!(free(0), 16);
         capacity.note_circuit(Channel::Email, Some(Duration::from_millis(500)));
         assert_eq!((free(499), free(500)), (0, 1));
-        let probe = capacity.acquire(Channel::Email);
+        let probe = capacity.acquire(Channel::Email, None);
         assert_eq!(free(600), 0);
         drop(probe);
         capacity.note_circuit(Channel::Email, None);

@@ -3,6 +3,8 @@
 //! A claim is passed to the task only after its append was confirmed, and is sent at most once. Every claim gets an
 //! outcome, unless the process ends first: then the claim's deadline settles it.
 
+mod offers;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -127,6 +129,8 @@ impl Claim {
 pub struct Sender {
     process: Uuid,
     clock: SharedClock,
+    keyring: Arc<Keyring>,
+    incidents: NewestIncidents,
     capacity: Arc<SendCapacity>,
     metrics: Arc<Metrics>,
     /// The channels that have a provider here.
@@ -135,18 +139,6 @@ pub struct Sender {
 }
 
 impl Sender {
-    /// What this process could send now. It must be part of every batch that is decided.
-    pub fn offer(&self) -> Input {
-        let now = self.clock.monotonic();
-        let channels = Channel::ALL.iter().map(|channel| (*channel, self.capacity.free(*channel, now)));
-        Input::Capacity { process: self.process, channels: channels.collect(), leaves: Arc::default() }
-    }
-
-    /// How many messages this process could send now on this channel.
-    pub(super) fn capacity(&self, channel: Channel) -> usize {
-        self.capacity.free(channel, self.clock.monotonic())
-    }
-
     /// Whether the channel's circuit is closed, so that notifications only wait for their turn.
     pub(super) fn is_circuit_closed(&self, channel: Channel) -> bool {
         self.capacity.is_circuit_closed(channel)
@@ -174,7 +166,11 @@ impl Sender {
                 continue;
             }
             let Some(claim) = Claim::read(ids, *deadline, state, self.clock.monotonic()) else { continue };
-            let permit = self.capacity.acquire(claim.contact.channel);
+            let channel = claim.contact.channel;
+            let counted =
+                claim.ids().next().filter(|_| channel.spec().limits.claimed_per_destination.is_some());
+            let destination = counted.map(|id| self.destination(&(self.incidents)(), state, id));
+            let permit = self.capacity.acquire(channel, destination);
             if let Err(error) = self.claims.try_send((claim, permit)) {
                 // Only if the task has ended. The claims' deadlines settle them.
                 tracing::error!(%error, ?ids, "claimed messages cannot be sent");
@@ -220,6 +216,8 @@ pub fn sender(deps: Deps) -> (Sender, Task) {
     let sender = Sender {
         process: deps.process,
         clock: Arc::clone(&deps.clock),
+        keyring: Arc::clone(&deps.keyring),
+        incidents: Arc::clone(&deps.incidents),
         capacity: Arc::clone(&capacity),
         metrics: Arc::clone(&metrics),
         providers: Arc::new(deps.transports.keys().copied().collect()),

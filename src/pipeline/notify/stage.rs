@@ -92,15 +92,11 @@ impl Stage for Notify {
         if !self.may_send(state) {
             return Vec::new();
         }
-        let (leaves, now) = (self.deferred_ids(), self.sender.now());
+        let leaves = self.deferred_ids();
         let lane = |channel: &Channel| {
-            let first = state.next_claim(*channel, &leaves, now)?;
-            (self.sender.capacity(*channel) > 0).then(|| Lane {
-                name: channel.name(),
-                due: first.at,
-                head: head(first.id),
-                last_choice: !self.sender.has_provider(*channel),
-            })
+            let first = self.sender.next_claim(state, *channel, &leaves)?;
+            let last_choice = !self.sender.has_provider(*channel);
+            Some(Lane { name: channel.name(), due: first.at, head: head(first.id), last_choice })
         };
         Channel::ALL.iter().filter_map(lane).collect()
     }
@@ -150,7 +146,10 @@ impl Stage for Notify {
                 page.spare.clear();
                 Some(Input::Incidents(incidents::fact::Fact::UserPaged(page)))
             }
-            Input::Incidents(_) | Input::Capacity { .. } | Input::Outcome { .. } => None,
+            Input::Incidents(_)
+            | Input::Capacity { .. }
+            | Input::CapacityFor { .. }
+            | Input::Outcome { .. } => None,
         }
     }
 
@@ -159,14 +158,11 @@ impl Stage for Notify {
     }
 
     fn extra_inputs(&mut self, state: &State, lanes: &Lanes) -> Vec<Input> {
-        let Input::Capacity { process, mut channels, .. } = self.sender.offer() else { return Vec::new() };
         if !self.may_send(state) {
             return Vec::new();
         }
-        for (channel, capacity) in &mut channels {
-            *capacity = if lanes.has(channel.name()) { *capacity } else { 0 };
-        }
-        vec![Input::Capacity { process, channels, leaves: Arc::new(self.deferred_ids()) }]
+        let channels = Channel::ALL.iter().copied().filter(|channel| lanes.has(channel.name()));
+        self.sender.offers(state, channels, self.deferred_ids())
     }
 
     fn on_appended(&mut self, facts: &[Fact], state: &Arc<State>) {

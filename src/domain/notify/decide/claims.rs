@@ -6,6 +6,7 @@ use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use super::Draft;
+use crate::id::ContactMethodId;
 use crate::notify::limits::{BUNDLE_MAX, CLAIM_DEADLINE};
 use crate::notify::queue::{Rank, RankQueue};
 use crate::notify::state::FirstSend;
@@ -34,6 +35,31 @@ impl Draft {
                     room -= 1;
                     self.claim_one(process, ids);
                 }
+            }
+        }
+    }
+
+    /// Claims the next message of each of these contact methods, if one is due.
+    pub(super) fn claim_for(
+        &mut self,
+        process: Uuid,
+        channel: Channel,
+        contacts: &[ContactMethodId],
+        leaves: &BTreeSet<NotificationId>,
+    ) {
+        for contact in contacts {
+            let due = |rank| {
+                let (at, id) = self.state.queues.get(&(channel, *contact))?.of(rank).first()?;
+                (at <= self.now && !leaves.contains(&id)).then_some(FirstSend {
+                    at,
+                    rank,
+                    contact: *contact,
+                    id,
+                })
+            };
+            let Some(next) = due(Rank::Urgent).or_else(|| due(Rank::Ordinary)) else { continue };
+            for ids in self.next_of(channel, next, 1, leaves) {
+                self.claim_one(process, ids);
             }
         }
     }

@@ -38,14 +38,18 @@ pub fn decide(state: &State, inputs: &[Input], now: Timestamp) -> Decision {
             Input::Outcome { ids, process, outcome, chance } => {
                 draft.outcome(ids, *process, outcome, *chance);
             }
-            Input::Capacity { .. } => {}
+            Input::Capacity { .. } | Input::CapacityFor { .. } => {}
         }
     }
     draft.expire_claims();
     draft.check_pages();
     for input in inputs {
-        if let Input::Capacity { process, channels, leaves } = input {
-            draft.claim(*process, channels, leaves);
+        match input {
+            Input::Capacity { process, channels, leaves } => draft.claim(*process, channels, leaves),
+            Input::CapacityFor { process, channel, contacts, leaves } => {
+                draft.claim_for(*process, *channel, contacts, leaves);
+            }
+            Input::Incidents(_) | Input::Outcome { .. } => {}
         }
     }
     Decision { facts: draft.facts, state: draft.state }

@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a test")]
 
+mod providers;
+
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -215,13 +217,17 @@ impl Bench {
         }
     }
 
+    fn offers(&self) -> Vec<Input> {
+        self.sender.offers(&self.state, Channel::ALL.iter().copied(), BTreeSet::new())
+    }
+
     /// One decision; what it claims is sent.
     fn turn(&mut self) {
         let mut inputs = std::mem::take(&mut self.inputs);
         while let Ok(input) = self.outcomes.try_recv() {
             inputs.push(input);
         }
-        inputs.push(self.sender.offer());
+        inputs.extend(self.offers());
         let decision = decide(&self.state, &inputs, self.clock.now());
         self.state = decision.state;
         self.sender.claimed(&decision.facts, &self.state);
@@ -449,7 +455,7 @@ async fn what_is_on_its_way_is_finished_at_the_end() {
     bench.turn();
     bench.shutdown.cancel();
     bench.task.take().unwrap().await.unwrap();
-    let Input::Capacity { channels, .. } = bench.sender.offer() else { panic!("not an offer") };
+    let [Input::Capacity { channels, .. }] = &bench.offers()[..] else { panic!("not an offer") };
     assert!(channels.iter().all(|(_, capacity)| *capacity == 0), "{channels:?}");
     bench.turn();
     assert!(bench.state.notifications.is_empty());

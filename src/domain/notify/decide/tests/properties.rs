@@ -178,7 +178,7 @@ impl World {
                         *room.entry((*process, *channel)).or_default() += n;
                     }
                 }
-                Input::Incidents(_) | Input::Outcome { .. } => {}
+                Input::Incidents(_) | Input::Outcome { .. } | Input::CapacityFor { .. } => {}
             }
         }
         for fact in &decision.facts {

@@ -1,0 +1,112 @@
+//! What this process offers to send. Where addresses name their provider, each provider has claims of its own, so that one
+//! that hangs leaves room for the others.
+//!
+//! Addresses are sealed, so the rules cannot tell providers apart. While each has much room, no offer exceeds that of the
+//! busiest; otherwise the offer names the contact methods whose provider has room.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use pd_domain::channel::Channel;
+use pd_domain::id::ContactMethodId;
+use pd_domain::incidents;
+use pd_domain::notify::NotificationId;
+use pd_domain::notify::input::Input;
+use pd_domain::notify::state::{FirstSend, State};
+use pd_domain::recipient::Recipient;
+
+use super::Sender;
+use crate::notify::compose;
+use crate::notify::transport::Addressee;
+
+/// How many more messages of a channel may be claimed.
+enum Room {
+    Anywhere(usize),
+    ByDestination { total: usize, claimed_max: usize, claimed: BTreeMap<String, usize> },
+}
+
+impl Sender {
+    /// What this process could send now by these channels. It must be part of every batch that is decided.
+    pub(crate) fn offers(
+        &self,
+        state: &State,
+        channels: impl IntoIterator<Item = Channel>,
+        leaves: BTreeSet<NotificationId>,
+    ) -> Vec<Input> {
+        let (process, leaves) = (self.process, Arc::new(leaves));
+        let (mut offers, mut anywhere) = (Vec::new(), Vec::new());
+        for channel in channels {
+            match self.room(channel) {
+                Room::Anywhere(room) => anywhere.push((channel, room)),
+                Room::ByDestination { total, claimed_max, mut claimed } => {
+                    let incidents = (self.incidents)();
+                    let takes_place = |send: &FirstSend| {
+                        let destination = self.destination(&incidents, state, send.id);
+                        let claimed = claimed.entry(destination).or_default();
+                        *claimed += 1;
+                        *claimed <= claimed_max
+                    };
+                    let sends = state.due_sends(channel, &leaves, self.now()).filter(takes_place);
+                    let contacts: Vec<ContactMethodId> = sends.take(total).map(|send| send.contact).collect();
+                    offers.push(Input::CapacityFor {
+                        process,
+                        channel,
+                        contacts,
+                        leaves: Arc::clone(&leaves),
+                    });
+                }
+            }
+        }
+        offers.push(Input::Capacity { process, channels: anywhere, leaves });
+        offers
+    }
+
+    /// The next notification of a channel for which this process has room.
+    pub(crate) fn next_claim(
+        &self,
+        state: &State,
+        channel: Channel,
+        leaves: &BTreeSet<NotificationId>,
+    ) -> Option<FirstSend> {
+        match self.room(channel) {
+            Room::Anywhere(0) => None,
+            Room::Anywhere(_) => state.next_claim(channel, leaves, self.now()),
+            Room::ByDestination { claimed_max, claimed, .. } => {
+                let incidents = (self.incidents)();
+                state.next_claim_where(channel, leaves, self.now(), |send| {
+                    let destination = self.destination(&incidents, state, send.id);
+                    claimed.get(&destination).is_none_or(|claimed| *claimed < claimed_max)
+                })
+            }
+        }
+    }
+
+    /// Where a notification goes. Empty if its address is not known: then its claim ends without a provider.
+    pub(super) fn destination(
+        &self,
+        incidents: &incidents::state::State,
+        state: &State,
+        id: NotificationId,
+    ) -> String {
+        let known = state.notifications.get(&id).zip(state.pages.get(&id.page()));
+        let destination = known.and_then(|(notification, page)| {
+            let contact = &notification.contact;
+            let recipient = Recipient::of(page.recipient, contact.channel, contact.id);
+            let to = Addressee::of_contact(incidents, recipient, contact, &self.keyring).ok()??;
+            Some(compose::destination(contact.channel, &to.address))
+        });
+        destination.unwrap_or_default()
+    }
+
+    fn room(&self, channel: Channel) -> Room {
+        let total = self.capacity.free(channel, self.clock.monotonic());
+        let Some(claimed_max) = channel.spec().limits.claimed_per_destination.filter(|_| total > 0) else {
+            return Room::Anywhere(total);
+        };
+        let claimed = self.capacity.claimed_by_destination(channel);
+        match claimed.values().copied().max().unwrap_or_default() {
+            busiest if busiest <= claimed_max / 2 => Room::Anywhere(total.min(claimed_max - busiest)),
+            _ => Room::ByDestination { total, claimed_max, claimed },
+        }
+    }
+}

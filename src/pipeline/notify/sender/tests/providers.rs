@@ -1,0 +1,58 @@
+//! Several providers of one channel, of which one hangs.
+
+use super::*;
+
+/// Pages a user of its own about the incident `n`, at this address of a gateway.
+fn page_at(bench: &mut Bench, n: u64, address: &str) {
+    let mut user = (*bench.incidents.borrow().users[&user_id()]).clone();
+    let mut method = user.contact_method(method_id(Channel::Gateway)).unwrap().clone();
+    method.id = ContactMethodId::from(object(2_000 + n));
+    method.address = bench.keyring.seal(&user.key, address, &SystemIds).unwrap();
+    let contact =
+        PageContact { id: method.id, channel: method.channel, address: method.address.clone(), secret: None };
+    (user.id, user.contact_methods) = (UserId::from(object(1_000 + n)), vec![method]);
+    user.email = bench.keyring.seal(&user.key, &format!("{n}@example.org"), &SystemIds).unwrap();
+    let (number, at) = (IncidentNumber::new(n), bench.clock.now());
+    bench.inputs.push(Input::Incidents(Said::UserPaged(Box::new(UserPaged {
+        page: PageId::new(0, n),
+        number: Some(number),
+        source: object(2).into(),
+        recipient: user.id.into(),
+        urgency: Urgency::High,
+        purpose: Purpose::Triggered,
+        at,
+        may_repeat: false,
+        steps: vec![PageStep { rule: None, due: at, contact }],
+        spare: Vec::new(),
+    }))));
+    bench.incidents.send_modify(|state| {
+        state.users.insert(Arc::new(user));
+        state.incidents.insert(number, Arc::new(incident(n, Status::Triggered)));
+        state.pages_total = n;
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_that_hangs_takes_neither_the_sends_nor_the_claims_of_another() {
+    for pages_per_decision in [1, 5, 200] {
+        let hangs = |message: &Message| message.to.address.starts_with("slow:");
+        let answer = move |message: &Message| after(if hangs(message) { 3_600_000 } else { 20 }, sent());
+        let gateways = fake(Channel::Gateway, Box::new(answer));
+        let mut bench = Bench::new(&[Arc::clone(&gateways)]);
+        for n in 1..=180 {
+            page_at(&mut bench, n, if n <= 140 { "slow:room" } else { "good:room" });
+            if n % pages_per_decision == 0 {
+                bench.turn();
+            }
+        }
+        for _ in 0..20 {
+            bench.turn();
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        assert_eq!(bench.counts(Channel::Gateway).sent, 40, "{pages_per_decision}");
+        assert_eq!(gateways.seen.lock().unwrap().iter().filter(|message| hangs(message)).count(), 8);
+        assert_eq!(bench.state.claims.len(), 16, "{pages_per_decision}");
+        let next = bench.sender.next_claim(&bench.state, Channel::Gateway, &BTreeSet::new());
+        assert_eq!(next, None, "the stage would decide again and again");
+    }
+}
