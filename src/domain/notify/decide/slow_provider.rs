@@ -42,15 +42,28 @@ impl Draft {
         let begun = self.open_messages(id).map(|(_, message)| start(message)).min()?.max(self.now);
         let (current, later): (Vec<_>, Vec<_>) =
             self.open_messages(id).partition(|(_, it)| it.first_tried.is_some() || it.due <= begun);
-        // The wait for a bundle is not the provider's fault.
-        let waits_since = current
-            .iter()
-            .map(|(id, it)| it.first_tried.or_else(|| self.state.held_until(*id)).unwrap_or(it.due));
+        let waits_since = current.iter().map(|(id, it)| self.waits_since(*id, it, page.check_at));
         let is_unused = |message: &Notification| {
             let contact = message.contact.id;
             !page.tried.contains(&contact) && current.iter().all(|(_, it)| it.contact.id != contact)
         };
         let (next, _) = later.iter().filter(|(_, it)| is_unused(it)).min_by_key(|(id, it)| (it.due, *id))?;
         Some((waits_since.max()?.plus(PROVIDER_PATIENCE), *next))
+    }
+
+    /// Since when a notification waits for its provider. Getting its turn does not begin the wait again.
+    fn waits_since(
+        &self,
+        id: NotificationId,
+        message: &Notification,
+        check_at: Option<Timestamp>,
+    ) -> Timestamp {
+        match message.first_tried {
+            // The wait for a bundle is not the provider's fault. The check is planned for after it.
+            None => self.state.held_until(id).unwrap_or(message.due),
+            Some(tried) if message.due <= tried => message.due,
+            // It was postponed, so only the check still knows when it was due.
+            Some(tried) => check_at.map_or(tried, |at| tried.min(at.minus(PROVIDER_PATIENCE))),
+        }
     }
 }

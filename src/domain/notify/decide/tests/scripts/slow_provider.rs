@@ -61,3 +61,39 @@ fn the_delays_of_rules_and_bundles_are_no_silence() {
         ],
     );
 }
+
+#[test]
+fn a_late_turn_does_not_begin_the_wait_again() {
+    let page = || Page(1, &[(0, EMAIL), (300, SMS), (600, CALL)], &[]);
+    check(
+        "its turn comes when the messages before it time out",
+        false,
+        vec![
+            (0.0, vec![format_4(), page()], "format 4; page 1"),
+            (9.9, vec![Offer(US, ROOM)], "us claims 1-0"),
+            (10.0, vec![], "advance 1-1"),
+            (19.9, vec![Offer(US, ROOM)], "us claims 1-1"),
+            (20.0, vec![], "advance 1-2"),
+        ],
+    );
+    check(
+        "and it is postponed",
+        false,
+        vec![
+            (0.0, vec![format_4(), page()], "format 4; page 1"),
+            (9.8, vec![Offer(US, ROOM)], "us claims 1-0"),
+            (9.9, vec![retry("1-0")], "postpone 1-0 700ms"),
+            (10.0, vec![], "advance 1-1"),
+        ],
+    );
+    check(
+        "the contact method after one that failed has its own time",
+        false,
+        vec![
+            (0.0, vec![format_4(), page(), Offer(US, ROOM)], "format 4; page 1; us claims 1-0"),
+            (9.0, vec![permanent("1-0"), Offer(US, ROOM)], "failed 1-0; advance 1-1; us claims 1-1"),
+            (10.0, vec![], ""),
+            (19.0, vec![], "advance 1-2"),
+        ],
+    );
+}
