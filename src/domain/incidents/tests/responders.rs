@@ -2,10 +2,13 @@
 
 use super::script::{check, run};
 use super::world::World;
-use crate::command::{CommandOutput, CommandResult, Operation};
+use crate::command::{CommandOutput, CommandResult, NewToken, Operation};
 use crate::id::IncidentNumber;
 use crate::incident::LogEntryKind;
+use crate::incidents::input::Input;
 use crate::responder::Reply;
+use crate::token::Scope;
+use crate::user::Role;
 
 #[test]
 fn whoever_is_asked_for_help_gets_a_page_of_their_own() {
@@ -109,6 +112,39 @@ fn notes_are_changed_by_their_author_or_an_admin() {
         CommandResult::Done(CommandOutput::Changed)
     );
     assert!(matches!(says(&world), LogEntryKind::NoteDeleted { .. }));
+}
+
+#[test]
+fn a_limited_token_changes_only_its_own_notes() {
+    let responder = Some(Role::LimitedUser);
+    // The note's author, the token's user and role, and the user whom the request names.
+    for (author, owner, role, named, may) in [
+        (Some("ann"), None, responder, None, false),
+        (Some("ann"), None, responder, Some("ann"), false),
+        (Some("ann"), None, responder, Some("eve"), false),
+        (Some("ann"), Some("eve"), responder, Some("eve"), false),
+        (Some("ann"), Some("ann"), responder, Some("ann"), true),
+        (Some("ann"), Some("eve"), None, Some("eve"), true),
+        (Some("ann"), None, None, None, true),
+        (Some("ann"), None, None, Some("ann"), true),
+        (None, None, responder, None, true),
+    ] {
+        let (mut world, _) = run("0m trigger db");
+        let incident = IncidentNumber::new(1);
+        let note = world.submit(author, Operation::AddNote { incident, content: "a fuse".into() });
+        let CommandResult::Done(CommandOutput::Note(_, entry)) = note else { panic!("{note:?}") };
+        let (user, sha256) = (owner.map(|name| world.user(name)), "ab".repeat(32).into());
+        let new = NewToken { sha256, user, scope: Scope::Full, role, label: "bot".into(), expires_at: None };
+        let token = world.create(Operation::IssueToken(new.into())).into();
+        let edit = Operation::EditNote { incident, entry, content: "a switch".into() };
+        for operation in [edit, Operation::DeleteNote { incident, entry }] {
+            let Input::Command(mut command) = world.command(named, operation) else { unreachable!() };
+            command.actor.token = Some(token);
+            world.decide(&[Input::Command(command.clone())]);
+            let is_done = matches!(world.state.command_results[&command.id], CommandResult::Done(_));
+            assert_eq!(is_done, may, "{author:?} {owner:?} {role:?} {named:?}: {:?}", command.operation);
+        }
+    }
 }
 
 #[test]

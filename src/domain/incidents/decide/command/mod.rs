@@ -140,9 +140,9 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         }
         Operation::AddNote { incident, content } => notes::add_note(draft, by, *incident, content),
         Operation::EditNote { incident, entry, content } => {
-            notes::edit_note(draft, by, *incident, *entry, content)
+            notes::edit_note(draft, actor, *incident, *entry, content)
         }
-        Operation::DeleteNote { incident, entry } => notes::delete_note(draft, by, *incident, *entry),
+        Operation::DeleteNote { incident, entry } => notes::delete_note(draft, actor, *incident, *entry),
         Operation::AddLink { incident, href, text } => notes::add_link(draft, by, *incident, href, text),
         Operation::RemoveLink { incident, entry } => notes::remove_link(draft, by, *incident, *entry),
         Operation::Snooze { incidents, duration, if_open } => {

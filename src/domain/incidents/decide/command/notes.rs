@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::check::{self, Errors, LABEL_MAX};
-use crate::command::{CommandOutput, Rejection};
+use crate::access::Access;
+use crate::command::{Actor, CommandOutput, Rejection};
 use crate::id::IncidentNumber;
 use crate::incident::{Agent, Incident, LogEntry, LogEntryKind};
 use crate::incidents::decide::draft::Draft;
@@ -49,47 +50,53 @@ pub(super) fn count_entries(incident: &Incident, of: impl Fn(&LogEntryKind) -> b
 
 pub(super) fn edit_note(
     draft: &mut Draft,
-    by: Agent,
+    actor: Actor,
     number: IncidentNumber,
     entry: u32,
     content: &Arc<str>,
 ) -> Result<CommandOutput, Rejection> {
     let incident = check::incident(draft, number)?;
-    let old = own_note(draft, by, &incident, entry)?;
+    let old = own_note(draft, actor, &incident, entry)?;
     let mut errors = Errors::default();
     errors.required_text("content", content, NOTE_MAX);
     errors.into_invalid()?;
     if !matches!(&old.what, LogEntryKind::Annotated { content: old, .. } if old == content) {
-        draft.emit(Fact::NoteEdited { number, entry, by, content: content.clone(), at: draft.now });
+        draft.emit(Fact::NoteEdited {
+            number,
+            entry,
+            by: actor.agent(),
+            content: content.clone(),
+            at: draft.now,
+        });
     }
     Ok(CommandOutput::Changed)
 }
 
 pub(super) fn delete_note(
     draft: &mut Draft,
-    by: Agent,
+    actor: Actor,
     number: IncidentNumber,
     entry: u32,
 ) -> Result<CommandOutput, Rejection> {
     let incident = check::incident(draft, number)?;
-    own_note(draft, by, &incident, entry)?;
-    draft.emit(Fact::NoteDeleted { number, entry, by, at: draft.now });
+    own_note(draft, actor, &incident, entry)?;
+    draft.emit(Fact::NoteDeleted { number, entry, by: actor.agent(), at: draft.now });
     Ok(CommandOutput::Changed)
 }
 
-/// The note, if `by` may change it: users only their own, owners and admins any.
-fn own_note(draft: &Draft, by: Agent, incident: &Incident, entry: u32) -> Result<LogEntry, Rejection> {
+/// The note, if `actor` may change it: its author, or an owner or admin whose token is not limited.
+fn own_note(draft: &Draft, actor: Actor, incident: &Incident, entry: u32) -> Result<LogEntry, Rejection> {
     let found =
         incident.log_entry(entry).filter(|found| matches!(found.what, LogEntryKind::Annotated { .. }));
     let found = found.ok_or_else(|| check::not_found("note", entry_name(entry, incident.number)))?;
-    let may = match by {
-        Agent::User(id) => {
-            let role = draft.state.users.get(&id).map(|user| user.role);
-            found.agent == by || matches!(role, Some(Role::Owner | Role::Admin))
-        }
-        Agent::Account | Agent::Service(_) | Agent::Integration(_) => true,
-    };
-    if may {
+    let token = actor.token.map(|id| draft.state.tokens.get(&id));
+    let token_administers = token
+        .is_none_or(|known| known.is_some_and(|it| Access::current(&draft.state, it) == Access::Administer));
+    let role = actor.user.map(|id| draft.state.users.get(&id).map(|user| user.role));
+    let is_admin = token_administers && matches!(role, None | Some(Some(Role::Owner | Role::Admin)));
+    // Every token of the account can name any user, which does not make it the author.
+    let is_proven = token_administers || token.flatten().is_some_and(|it| it.user == actor.user);
+    if is_admin || (is_proven && found.agent == actor.agent()) {
         Ok(found.clone())
     } else {
         Err(check::invalid("only its author or an admin may change this note"))
