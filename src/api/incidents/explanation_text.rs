@@ -9,6 +9,7 @@ use pd_domain::schedule::LevelOnCall;
 use pd_domain::user::Channel;
 
 use super::timeline_text;
+use crate::services::rule_text::duration_text;
 use crate::view::View;
 
 /// The kind of a reason, and a sentence.
@@ -33,13 +34,18 @@ pub(crate) fn reason_text(
         }
         PageReason::ResponderRequested(by) => ("paged", format!("asked to help by {}", agent(*by))),
         PageReason::Reminded => ("paged", "reminded that this is acknowledged and still open".to_owned()),
-        PageReason::Message { channel, rule, outcome, .. } => ("message", message(*channel, *rule, outcome)),
+        PageReason::Message { channel, rule, waited, outcome, .. } => {
+            ("message", message(*channel, *rule, *waited, outcome))
+        }
         PageReason::Cancelled { count, reason } => {
             let messages = timeline_text::counted(*count, "message");
             ("cancelled", format!("{messages} not sent: {}", timeline_text::cancel_reason(*reason)))
         }
         PageReason::Planned { channel, rule, due, delay, .. } => {
-            let (channel, rule) = (channel.log_name(), rule_suffix(*rule));
+            let (channel, rule) = (
+                channel.log_name(),
+                if delay.is_some() { untimed_suffix(*rule) } else { rule_suffix(*rule) },
+            );
             let why = delay.map_or("", delay_suffix);
             ("planned", format!("a message by {channel} is due {due}{rule}{why}"))
         }
@@ -93,9 +99,16 @@ fn stop_reason(view: &View<'_>, incident: &Incident, stopped: &EscalationStop) -
     }
 }
 
-fn message(channel: Channel, rule: MatchedRule, outcome: &NotifyOutcome) -> String {
+fn message(channel: Channel, rule: MatchedRule, waited: Option<Duration>, outcome: &NotifyOutcome) -> String {
+    // The timeline has only the time of the outcome, not which of these it was.
+    let cause = if channel.spec().bundles { "in a bundle or for the provider" } else { "for the receiver" };
+    let rule = match waited {
+        Some(waited) => {
+            format!("{}, after it had waited {} {cause}", untimed_suffix(rule), duration_text(waited))
+        }
+        None => rule_suffix(rule),
+    };
     let channel = channel.log_name();
-    let rule = rule_suffix(rule);
     match outcome {
         NotifyOutcome::Sent { .. } => format!("told by {channel}{rule}"),
         NotifyOutcome::Failed { reason } => {
@@ -118,6 +131,15 @@ fn delay_suffix(delay: MessageDelay) -> &'static str {
             "; it waits for the next message to this contact method, which has got as many as it may within an hour"
         }
         MessageDelay::Retried => "; the provider did not accept it before",
+    }
+}
+
+/// For a message that waits, which did not come at once.
+fn untimed_suffix(rule: MatchedRule) -> String {
+    if rule == MatchedRule::Rule(Duration::ZERO) {
+        ", as a notification rule says".to_owned()
+    } else {
+        rule_suffix(rule)
     }
 }
 
@@ -150,4 +172,22 @@ pub(crate) fn status_text(view: &View<'_>, incident: &Incident) -> String {
         },
     };
     format!("{head}, {} urgency; {tail}", incident.urgency.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_that_waited_did_not_come_at_once() {
+        let (rule, sent) = (MatchedRule::Rule(Duration::ZERO), NotifyOutcome::Sent { receipt: "r".into() });
+        assert_eq!(
+            message(Channel::Sms, rule, None, &sent),
+            "told by sms, as a notification rule says, at once"
+        );
+        assert_eq!(
+            message(Channel::Sms, rule, Some(Duration::from_secs(27)), &sent),
+            "told by sms, as a notification rule says, after it had waited 27 s in a bundle or for the provider"
+        );
+    }
 }

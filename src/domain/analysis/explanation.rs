@@ -20,6 +20,9 @@ use crate::responder::Reply;
 use crate::schedule::ScheduleOnCall;
 use crate::user::{Channel, Occasion, Urgency, User};
 
+/// A message that takes less than this has not waited: sending takes time, too.
+const WAIT_MIN: Duration = Duration::from_secs(5);
+
 /// Why a user was paged or not.
 #[derive(Clone, PartialEq, Debug)]
 pub struct UserExplanation {
@@ -86,6 +89,8 @@ pub enum PageReason {
         channel: Channel,
         contact_method: ContactMethodId,
         rule: MatchedRule,
+        /// How much later than its rule says it had its outcome.
+        waited: Option<Duration>,
         outcome: NotifyOutcome,
     },
     /// Notifications that were no longer needed.
@@ -265,9 +270,13 @@ impl Explainer<'_> {
             LogEntryKind::Reminded { users } => self.all(users, at, &PageReason::Reminded),
             LogEntryKind::FallbackPaged { user } => self.push(*user, at, PageReason::LastResort),
             LogEntryKind::Notified { user, channel, contact_method, outcome } => {
-                let rule = self.rule(*user, *contact_method);
-                let (channel, contact_method) = (*channel, *contact_method);
-                let because = PageReason::Message { channel, contact_method, rule, outcome: outcome.clone() };
+                let (channel, contact_method, outcome) = (*channel, *contact_method, outcome.clone());
+                let timing = self.timing(*user, contact_method).filter(|_| !is_report(&outcome));
+                let rule = timing
+                    .map_or_else(|| self.rule(*user, contact_method), |(_, delay)| MatchedRule::Rule(delay));
+                let waited = timing.map(|(paged, delay)| entry.at.since(paged.plus(delay)));
+                let waited = waited.filter(|waited| *waited >= WAIT_MIN);
+                let because = PageReason::Message { channel, contact_method, rule, waited, outcome };
                 self.push(*user, at, because);
             }
             LogEntryKind::NotificationsCancelled { user, count, reason } => {
@@ -304,6 +313,21 @@ impl Explainer<'_> {
         rules
             .find(|rule| rule.contact_method == contact_method)
             .map_or(MatchedRule::Unknown, |rule| MatchedRule::Rule(rule.delay))
+    }
+
+    /// When the user was paged last, and the delay of the rule for the next message to this contact method since then.
+    fn timing(&self, user: UserId, contact: ContactMethodId) -> Option<(Timestamp, Duration)> {
+        let reasons = self.reasons.get(&user)?;
+        let since_page = &reasons[reasons.iter().rposition(|it| it.reason.is_page())?..];
+        let is_earlier = |it: &&TimedReason| {
+            matches!(&it.reason, PageReason::Message { contact_method, outcome, .. }
+                if *contact_method == contact && !is_report(outcome))
+        };
+        let rules = of_urgency(self.state.users.get(&user)?, self.incident.urgency);
+        let mut delays: Vec<_> =
+            rules.filter(|rule| rule.contact_method == contact).map(|rule| rule.delay).collect();
+        delays.sort();
+        Some((since_page.first()?.at?, *delays.get(since_page.iter().filter(is_earlier).count())?))
     }
 
     /// Adds what is true of a user now: what is still planned, and what keeps pages from arriving.
@@ -344,6 +368,11 @@ impl Explainer<'_> {
         let rule = self.rule(user, contact_method);
         self.push(user, None, PageReason::Planned { channel, contact_method, rule, due, delay });
     }
+}
+
+/// Whether it is about a message that had its outcome already.
+fn is_report(outcome: &NotifyOutcome) -> bool {
+    matches!(outcome, NotifyOutcome::Undelivered { .. })
 }
 
 fn of_urgency(user: &User, urgency: Urgency) -> impl Iterator<Item = &crate::user::NotificationRule> {

@@ -184,3 +184,14 @@ fn a_message_that_did_not_arrive_reached_nobody() {
         "ann paged: 0m level 1; 1m Email sent; 2m Email undelivered",
     );
 }
+
+#[test]
+fn a_message_that_waited_says_how_long() {
+    for (sent, expected) in [("2s", None), ("27s", Some(27))] {
+        let (world, _) = run(&format!("0m trigger db; {sent} page 1 reached"));
+        let incident = world.state.incidents.values().next().unwrap();
+        let told = explain(&world.state, &State::default(), incident, world.now);
+        let PageReason::Message { waited, .. } = &told[0].reasons[1].reason else { panic!("{told:?}") };
+        assert_eq!(waited.map(|waited| waited.as_secs()), expected);
+    }
+}
