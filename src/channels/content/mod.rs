@@ -10,7 +10,8 @@ use std::sync::Arc;
 use pd_base::details::{Details, Link, capitalised, one_line};
 use pd_base::zone::Zone;
 use pd_domain::event::Severity;
-use pd_domain::incident::{Alert, Incident, StoredEvent};
+use pd_domain::incident::{Alert, EscalateReason, Incident, LogEntryKind, StoredEvent};
+use pd_domain::purpose::Purpose;
 use pd_domain::user::Urgency;
 use pd_pipeline::notify::transport::{AboutIncident, Message, MessageKind};
 
@@ -64,6 +65,8 @@ pub(super) struct IncidentContent {
     pub(super) place: String,
     /// Why the reader gets this, where that is not obvious: a sentence, or several lines.
     pub(super) why: Option<String>,
+    /// Whether a user has escalated it to the reader, so that even a short message says `why`.
+    is_handed_on: bool,
     /// What somebody wrote who opened it by hand; may be empty.
     pub(super) description: String,
     /// A line for each of several alerts.
@@ -136,7 +139,8 @@ impl Content {
         let mut text = cut(&title, room.saturating_sub(end.chars().count()), "...") + &end;
         let said: Vec<_> =
             first.events.iter().flat_map(|event| &event.alerts).map(|it| it.trim_end_matches('.')).collect();
-        let said = simple_signs(&format!(": {}", said.join("; ")));
+        let said = first.why.clone().filter(|_| first.is_handed_on).unwrap_or_else(|| said.join("; "));
+        let said = simple_signs(&format!(": {said}"));
         let left = room.saturating_sub(text.chars().count());
         if self.incidents.len() == 1 && said.len() > 2 && left >= SHORT_CHARS_MIN {
             text += &cut(&said, left, "...");
@@ -232,6 +236,7 @@ impl IncidentContent {
             since: zone.format_with_zone(incident.created_at),
             place: worst.map(|alert| place(alert, &senders)).unwrap_or_default(),
             why: about.explanation.as_deref().map(lines),
+            is_handed_on: about.purpose == Purpose::Escalated && is_escalated_by_user(incident),
             description: cut_bytes(
                 &incident.details.as_deref().map(lines).unwrap_or_default(),
                 DETAILS_BYTES_MAX,
@@ -311,6 +316,13 @@ impl IncidentContent {
         }
         text.trim_end().to_owned()
     }
+}
+
+fn is_escalated_by_user(incident: &Incident) -> bool {
+    let latest = incident.timeline.iter().rfind(|entry| matches!(entry.what, LogEntryKind::Escalated { .. }));
+    latest.filter(|entry| entry.agent.user().is_some()).is_some_and(|entry| {
+        matches!(entry.what, LogEntryKind::Escalated { reason: EscalateReason::Requested, .. })
+    })
 }
 
 fn mark(severity: Option<Severity>, urgency: Urgency) -> &'static str {

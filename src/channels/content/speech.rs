@@ -72,7 +72,7 @@ impl Content {
         let mut said =
             capitalised(&format!("{how} incident {} of service {service}: {title}.", first.number));
         // What somebody asks or reports is the point of such a message.
-        let asked = first.why.as_deref().filter(|_| !first.kind.is_empty());
+        let asked = first.why.as_deref().filter(|_| !first.kind.is_empty() || first.is_handed_on);
         let alert = first.events.iter().find_map(|event| event.alerts.first()).map(String::as_str);
         if let Some(more) = asked.or(alert) {
             let more = spoken(more, TITLE_CHARS_MAX);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pd_domain::incident::{Agent, LogEntry};
 use pd_pipeline::notify::fixture;
 use pd_pipeline::notify::transport::MessageKind;
 use serde_json::{Value, json};
@@ -139,6 +140,21 @@ fn it_fits_every_length() {
     }
     assert!(content.plain(1024).contains("And "), "{}", content.plain(1024));
     assert!(content.short(300).contains(" +4 more"), "{}", content.short(300));
+}
+
+#[test]
+fn even_short_messages_say_who_escalated_and_why() {
+    let mut about = fixture::about(7, "disk full");
+    about.purpose = Purpose::Escalated;
+    about.explanation = Some("Bob escalated it (\"I am driving\"), and you are level 2".to_owned());
+    let (ann, incident) = (about.assignees[0].0, Arc::make_mut(&mut about.incident));
+    let (reason, on_call) = (EscalateReason::Requested, Default::default());
+    let what = LogEntryKind::Escalated { level: 2, round: 0, reason, users: vec![ann], on_call };
+    incident.timeline.push(LogEntry { at: incident.created_at, agent: Agent::User(ann), what });
+    let content = Content::of(&fixture::message_about(vec![about]));
+    for text in [content.short(160), content.speech(), content.plain(1000)] {
+        assert!(text.contains("Bob escalated it") && text.contains("I am driving"), "{text}");
+    }
 }
 
 #[test]

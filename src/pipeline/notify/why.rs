@@ -1,11 +1,18 @@
 //! Why somebody gets a message, as a sentence.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use pd_base::details::one_line;
+use pd_domain::event::ellipsis;
 use pd_domain::id::UserId;
 use pd_domain::incident::{Agent, EscalateReason, Incident, LogEntry, LogEntryKind, ResolveReason, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::purpose::Purpose;
+
+/// A note of whoever escalates is the reason if it is written within this time, before or after.
+const NOTE_DISTANCE_MAX: Duration = Duration::from_secs(300);
+const NOTE_CHARS_MAX: usize = 200;
 
 /// Why a message is sent, as a sentence, where that is not obvious. `user`: its recipient, if that is one.
 pub(super) fn why(
@@ -43,26 +50,44 @@ pub(super) fn why(
 /// Why the escalation came to this user.
 fn on_call(state: &State, incident: &Incident, user: UserId) -> Option<String> {
     let entries = incident.timeline.iter().rev();
-    let (level, reason, on_call) = entries.clone().find_map(|entry| match &entry.what {
+    let (entry, level, reason, on_call) = entries.clone().find_map(|entry| match &entry.what {
         LogEntryKind::FallbackPaged { user: last } if *last == user => {
-            Some((0, EscalateReason::Opened, None))
+            Some((entry, 0, EscalateReason::Opened, None))
         }
         LogEntryKind::Escalated { level, reason, users, on_call, .. } if users.contains(&user) => {
             let found = on_call.found.iter().find(|found| found.on_call.user == user);
-            Some((*level, *reason, found.and_then(|found| state.schedules.get(&found.schedule))))
+            Some((entry, *level, *reason, found.and_then(|found| state.schedules.get(&found.schedule))))
         }
         _ => None,
     })?;
     let before = match reason {
-        EscalateReason::Timeout => "nobody acknowledged it in time, and ",
-        EscalateReason::NobodyReached => "nobody else was reached, and ",
-        _ => "",
+        EscalateReason::Timeout => "nobody acknowledged it in time, and ".to_owned(),
+        EscalateReason::NobodyReached => "nobody else was reached, and ".to_owned(),
+        EscalateReason::Requested if entry.agent.user().is_some() => {
+            let note = escalation_note(incident, entry).map(|note| format!(" (\"{note}\")"));
+            format!("{} escalated it{}, and ", agent_name(state, entry.agent), note.unwrap_or_default())
+        }
+        EscalateReason::Requested
+        | EscalateReason::Opened
+        | EscalateReason::Unacknowledged
+        | EscalateReason::Reopened
+        | EscalateReason::ShiftEnded => String::new(),
     };
     Some(match on_call {
         _ if level == 0 => "nobody else could be reached".to_owned(),
         Some(schedule) => format!("{before}you are on call by schedule {}, level {level}", schedule.name),
         None => format!("{before}you are level {level} of its escalation policy"),
     })
+}
+
+/// The note that whoever escalated wrote nearest to it; of two as near, the later.
+fn escalation_note(incident: &Incident, escalated: &LogEntry) -> Option<Arc<str>> {
+    let notes = incident.timeline.iter().rev().filter_map(|entry| {
+        let LogEntryKind::Annotated { content, .. } = &entry.what else { return None };
+        let distance = entry.at.since(escalated.at).max(escalated.at.since(entry.at));
+        (entry.agent == escalated.agent && distance <= NOTE_DISTANCE_MAX).then_some((distance, content))
+    });
+    notes.min_by_key(|(distance, _)| *distance).map(|(_, note)| ellipsis(&one_line(note), NOTE_CHARS_MAX))
 }
 
 /// Whether a worse event has raised the urgency, and nobody was paged or reminded for another reason since.
@@ -115,4 +140,43 @@ fn awaited(state: &State, incident: &Incident) -> Option<String> {
         incident.assignments.iter().map(|it| agent_name(state, Agent::User(it.user))).collect();
     let waits = incident.status == Status::Triggered && !names.is_empty();
     waits.then(|| format!("waiting for {}", names.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    #![expect(clippy::unwrap_used, reason = "a test")]
+
+    use super::*;
+    use crate::notify::fixture;
+
+    #[test]
+    fn the_next_level_reads_who_escalated_and_why() {
+        let (ann, bob): (UserId, UserId) = ("PANN001".parse().unwrap(), "PBOB001".parse().unwrap());
+        // Ann escalates after 600 s.
+        for (notes, expected) in [
+            (&[][..], ""),
+            (&[(590, ann, "on it"), (600, ann, "I am\ndriving"), (620, ann, "sorry")], " (\"I am driving\")"),
+            (&[(570, ann, "no laptop")], " (\"no laptop\")"),
+            (&[(10, ann, "on it"), (600, bob, "hello")], ""),
+        ] {
+            let mut incident = Arc::unwrap_or_clone(fixture::about(7, "disk full").incident);
+            let opened = incident.created_at;
+            let entry = |seconds, user, what| LogEntry {
+                at: opened.plus(Duration::from_secs(seconds)),
+                agent: Agent::User(user),
+                what,
+            };
+            let (reason, on_call) = (EscalateReason::Requested, Default::default());
+            let escalated = LogEntryKind::Escalated { level: 2, round: 0, reason, users: vec![bob], on_call };
+            incident.timeline.push(entry(600, ann, escalated));
+            for (seconds, user, note) in notes {
+                let note = LogEntryKind::Annotated { content: (*note).into(), edited: None };
+                incident.timeline.push(entry(*seconds, *user, note));
+            }
+            assert_eq!(
+                why(&State::default(), Purpose::Escalated, &incident, Some(bob)).unwrap(),
+                format!("(removed) escalated it{expected}, and you are level 2 of its escalation policy")
+            );
+        }
+    }
 }
