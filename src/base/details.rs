@@ -12,7 +12,7 @@ use std::iter;
 use serde::Serialize;
 use serde_json::Value;
 
-use self::alert_group::AlertGroup;
+use self::alert_group::{Alert, AlertGroup, link_name};
 
 /// Objects nested deeper are shown as JSON.
 const DEPTH_MAX: usize = 6;
@@ -54,16 +54,21 @@ impl Details {
     pub fn from_event(event: &Value) -> Self {
         let details = &event["payload"]["custom_details"];
         let group = AlertGroup::of(details);
+        let summary = text(&event["payload"]["summary"]).unwrap_or_default();
+        let mut links = of_event(event, "links", "text", &["href"], "Link");
+        links.sort_by_key(Link::rank);
+        let alert = Alert::of(details, &summary, &links);
         let mut lines = match details {
             Value::Object(details) => {
-                let shown = |name: &str, value: &Value| !group.as_ref().is_some_and(|it| it.has(name, value));
-                fields(details.iter().filter(|(name, value)| shown(name, value)), 0)
+                let is_in_alerts = |name: &str, value: &Value| {
+                    group.as_ref().is_some_and(|it| it.has(name, value))
+                        || (alert.is_some() && Alert::has(name, value))
+                };
+                fields(details.iter().filter(|(name, value)| !is_in_alerts(name, value)), 0)
             }
             Value::Null => Vec::new(),
             other => entry("", other, 0),
         };
-        let mut links = of_event(event, "links", "text", &["href"], "Link");
-        links.sort_by_key(Link::rank);
         let images = of_event(event, "images", "alt", &["src", "href"], "Image");
         let (sender, sender_url) = (text(&event["client"]), text(&event["client_url"]));
         let mut below: Vec<String> = links.iter().chain(&images).map(Link::line).collect();
@@ -74,6 +79,10 @@ impl Details {
             (None, None) => {}
         }
         let alerts = group.as_ref().map(AlertGroup::texts).unwrap_or_default();
+        if let Some(alert) = alert {
+            lines.extend(alert.lines());
+            links.extend_from_slice(alert.links());
+        }
         if let Some(group) = group {
             lines.extend(group.lines());
             links.extend(group.links());
@@ -87,7 +96,7 @@ impl Details {
         let link_lines = below.len();
         lines.extend(below);
         Self {
-            summary: text(&event["payload"]["summary"]).unwrap_or_default(),
+            summary,
             lines,
             left_out: 0,
             alerts,
@@ -142,6 +151,14 @@ impl Details {
         self
     }
 
+    /// Leaves out the links at the end that an earlier event of the same message shows.
+    pub fn drop_links_of(&mut self, earlier: &Self) {
+        let links = self.lines.split_off(self.lines.len().saturating_sub(self.link_lines));
+        let others = self.lines.len();
+        self.lines.extend(links.into_iter().filter(|link| !earlier.lines.contains(link)));
+        self.link_lines = self.lines.len() - others;
+    }
+
     /// The summary, or nothing if it equals the title above it.
     pub fn heading(&self, title: &str) -> &str {
         if self.summary == one_line(title) { "" } else { &self.summary }
@@ -156,7 +173,7 @@ impl Details {
 impl Link {
     fn new(name: Option<String>, otherwise: &str, url: String) -> Self {
         let text = name.filter(|name| *name != url).unwrap_or_else(|| otherwise.to_owned());
-        Self { text, url }
+        Self { text: link_name(&text, &url).to_owned(), url }
     }
 
     fn line(&self) -> String {

@@ -1,7 +1,8 @@
 //! Groups of alerts, as Alertmanager and Grafana send them in the fields `firing` and `resolved`: as a text with the labels,
-//! annotations and links of each alert, or as a list. What all alerts have in common is shown once.
+//! annotations and links of each alert, or as a list. What all alerts have in common is shown once. Their webhooks
+//! become an event for each alert, with the fields `labels` and `annotations`.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{LIST_CHARS_MAX, Link, block, is_web, label, one_line};
 
@@ -24,7 +25,7 @@ pub(super) struct AlertGroup {
 }
 
 #[derive(Clone, Default)]
-struct Alert {
+pub(super) struct Alert {
     is_resolved: bool,
     labels: Vec<(String, String)>,
     annotations: Vec<(String, String)>,
@@ -43,9 +44,7 @@ impl AlertGroup {
             return None;
         }
         for alert in &mut alerts {
-            alert.labels.retain(|(name, _)| !is_internal(name));
-            alert.annotations.retain(|(name, _)| !is_internal(name));
-            alert.links.sort_by_key(Link::rank);
+            alert.tidy();
         }
         let common = Alert {
             labels: take_common(&mut alerts, |alert| &mut alert.labels),
@@ -108,11 +107,39 @@ impl AlertGroup {
 }
 
 impl Alert {
+    /// The one alert that these details are about, without what the event's summary and links say. `None`: they have
+    /// another form.
+    pub(super) fn of(details: &Value, summary: &str, links: &[Link]) -> Option<Self> {
+        let annotations = &details["annotations"];
+        let is_alert =
+            annotations.is_object() || (annotations.is_null() && details["labels"]["alertname"].is_string());
+        let mut alert = Self::from_json(&json!({"labels": details["labels"], "annotations": annotations}))
+            .filter(|_| is_alert)?;
+        alert.annotations.retain(|(_, text)| one_line(text) != summary);
+        alert.links.retain(|link| links.iter().all(|known| known.url != link.url));
+        // Grafana's results of the queries.
+        let values = wrapped(&pairs(&details["values"])).join(", ");
+        alert.annotations.push(("values".to_owned(), values));
+        alert.tidy();
+        Some(alert)
+    }
+
+    /// Whether the lines of the one alert contain this field of the details.
+    pub(super) fn has(name: &str, value: &Value) -> bool {
+        matches!(name, "labels" | "annotations" | "values") && value.is_object()
+    }
+
+    pub(super) fn links(&self) -> &[Link] {
+        &self.links
+    }
+
+    fn tidy(&mut self) {
+        self.labels.retain(|(name, _)| !is_internal(name));
+        self.annotations.retain(|(name, _)| !is_internal(name));
+        self.links.sort_by_key(Link::rank);
+    }
+
     fn from_json(alert: &Value) -> Option<Self> {
-        let pairs = |value: &Value| -> Vec<(String, String)> {
-            let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            value.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect()
-        };
         alert["labels"].as_object()?;
         let mut read = Self { labels: pairs(&alert["labels"]), ..Self::default() };
         for (name, value) in pairs(&alert["annotations"]) {
@@ -138,7 +165,7 @@ impl Alert {
 
     fn link(&mut self, name: &str, url: &str) {
         let url = one_line(url);
-        let text = if name == "Source" && url.contains("/graph?") { "Graph" } else { name }.to_owned();
+        let text = link_name(name, &url).to_owned();
         if !url.is_empty() {
             self.links.push(Link { text, url });
         }
@@ -162,7 +189,7 @@ impl Alert {
         self.annotations.iter().filter(|(name, _)| !SENTENCES.contains(&name.as_str()))
     }
 
-    fn lines(&self) -> Vec<String> {
+    pub(super) fn lines(&self) -> Vec<String> {
         let mut lines = self.sentences();
         lines.extend(wrapped(&self.labels));
         for (name, text) in self.named() {
@@ -193,6 +220,16 @@ impl Alert {
         };
         lines.into_iter().enumerate().map(indented).collect()
     }
+}
+
+fn pairs(object: &Value) -> Vec<(String, String)> {
+    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    object.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect()
+}
+
+/// Prometheus' link to an alert's source shows a graph.
+pub(super) fn link_name<'a>(name: &'a str, url: &str) -> &'a str {
+    if name == "Source" && url.contains("/graph?") { "Graph" } else { name }
 }
 
 /// Grafana's own labels and annotations, such as `__alert_rule_uid__`.

@@ -222,7 +222,11 @@ impl IncidentContent {
             }
             event
         };
-        let events: Vec<_> = about.events.iter().map(read).filter(|event| !event.is_empty()).collect();
+        let mut events: Vec<Details> = Vec::new();
+        for mut event in about.events.iter().map(read).filter(|event| !event.is_empty()) {
+            events.iter().for_each(|earlier| event.drop_links_of(earlier));
+            events.push(event);
+        }
         let senders: Vec<_> = events.iter().map(|event| event.sender.as_str()).collect();
         Self {
             number: incident.number.get(),

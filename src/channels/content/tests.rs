@@ -61,6 +61,41 @@ pub(crate) fn group() -> Message {
 }
 
 #[test]
+fn the_alerts_of_alertmanagers_webhook_say_nothing_twice() {
+    let runbook = "https://runbooks.example.org/disk";
+    let event = |host: &str| {
+        let summary = format!("Disk full on {host}");
+        json!({
+            "client": "Alertmanager",
+            "links": [
+                {"href": runbook, "text": "Runbook"},
+                {"href": "https://prometheus.example.org/graph?g0.expr=free", "text": "Source"},
+            ],
+            "payload": {"summary": summary, "custom_details": {
+                "annotations": {"summary": summary, "description": "2% are left.", "runbook_url": runbook},
+                "labels": {"alertname": "DiskFull", "instance": host, "__tenant__": "1"},
+                "values": {"A": 98},
+            }},
+        })
+    };
+    let mut both = message("Disk full on db1", &event("db1"));
+    both.about_mut()[0].events.extend(message("", &event("db2")).about()[0].events.clone());
+    insta::assert_snapshot!(Content::of(&both).incidents[0].details(4000), @"
+    2% are left.
+    alertname=DiskFull, instance=db1
+    values: A=98
+
+    Runbook: https://runbooks.example.org/disk
+    Graph: https://prometheus.example.org/graph?g0.expr=free
+    Sent by: Alertmanager
+    Disk full on db2
+    2% are left.
+    alertname=DiskFull, instance=db2
+    values: A=98
+    ");
+}
+
+#[test]
 fn an_alarm_of_a_database() {
     let content = Content::of(&database());
     insta::assert_snapshot!(content.plain(4000), @"
