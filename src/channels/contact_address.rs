@@ -1,6 +1,6 @@
 //! Checks the addresses of contact methods and of team channels, as their channel's driver says.
 
-use pd_base::address::{self, AddressError};
+use pd_base::address::{self, AddressError, PhoneNumber};
 use pd_domain::channel::Channel;
 
 use crate::driver::Addresses;
@@ -18,6 +18,14 @@ impl ContactAddress {
     /// A telephone number as older releases stored it: including the country's code.
     pub fn with_country_code(&self) -> Option<String> {
         Some(format!("+{}{}", self.country_code?, self.address))
+    }
+
+    /// Each text under which the same address may be stored.
+    pub fn spellings(&self) -> Vec<String> {
+        let Some(code) = self.country_code else { return vec![self.address.clone()] };
+        let number = PhoneNumber { country_code: Some(code), number: self.address.clone() };
+        // Older releases stored the country's code, too.
+        number.spellings().into_iter().flat_map(|number| [format!("+{code}{number}"), number]).collect()
     }
 }
 

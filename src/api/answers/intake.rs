@@ -8,7 +8,7 @@ use pd_base::clock::{SharedClock, within};
 use pd_base::mutants::{self, Mutant};
 use pd_base::mutex::Mutex;
 use pd_channels::answers::Received;
-use pd_channels::check_address;
+use pd_channels::{ContactAddress, check_address};
 use pd_domain::answer::conversation::Conversations;
 use pd_domain::answer::plan::{Plan, plan};
 use pd_domain::answer::{
@@ -119,8 +119,7 @@ impl Intake {
 
     fn address(&self, channel: Channel, from: &str) -> Address {
         let read = check_address(channel, from, None).ok();
-        // Older releases stored telephone numbers with the country's code.
-        let texts = read.iter().flat_map(|it| [Some(it.address.clone()), it.with_country_code()]).flatten();
+        let texts = read.iter().flat_map(ContactAddress::spellings);
         let fingerprints = texts.map(|text| self.keyring.fingerprint(&text)).collect();
         Address { channel, fingerprints, country_code: read.and_then(|it| it.country_code) }
     }

@@ -3,6 +3,7 @@
 //! Obvious mistakes are corrected, so that what is accepted also works when a page is sent. Everything else is refused
 //! at once, with the cause and what to do. Pure.
 
+mod dialling;
 mod email;
 mod phone;
 mod web;

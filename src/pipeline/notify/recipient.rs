@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use pd_base::address::phone;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
+use pd_domain::channel::Channel;
 use pd_domain::incidents::fact::PageContact;
 use pd_domain::incidents::state::State;
 use pd_domain::purpose::Purpose;
@@ -48,6 +50,9 @@ impl Addressee {
             Some(code) => format!("+{code}{}", keyring.open(&user.key, address)?),
             None => keyring.open(&user.key, address)?,
         };
+        let is_telephone = matches!(contact.channel, Channel::Sms | Channel::Phone);
+        let dialled = is_telephone.then(|| phone(&address, None).ok()?.international());
+        let address = dialled.flatten().unwrap_or(address);
         Ok(Some(Self {
             secret: secret.as_ref().map(|secret| keyring.open(&user.key, secret)).transpose()?,
             wants_short: latest.is_some_and(|method| method.send_short_email),

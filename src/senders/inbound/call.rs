@@ -149,8 +149,7 @@ impl Call<'_> {
         let of = |channel| user.contact_methods.iter().find(|it| it.channel == channel);
         let method = of(Channel::Phone).or_else(|| of(Channel::Sms))?;
         let number = self.inbound.deps.keyring.open(&user.key, &method.address).ok()?;
-        Some(method.country_code.map(|code| format!("+{code}")).unwrap_or_default() + &number)
-            .filter(|it| it.starts_with('+'))
+        pd_base::address::phone(&number, method.country_code).ok()?.international()
     }
 
     async fn trigger(&self) -> Result<(), RejectReason> {
