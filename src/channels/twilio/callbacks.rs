@@ -2,12 +2,11 @@
 
 use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
-use pd_domain::event::ellipsis;
 use url::form_urlencoded;
 
 use super::errors::failure;
 use super::keys::Keys;
-use super::sms::fitting;
+use super::sms::{reply, shortened};
 use super::voice::{ask, escape, key_url, response, say};
 use super::{NAME, signature};
 use crate::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
@@ -86,17 +85,14 @@ impl Callbacks for SignedCallbacks {
         let said = said.join("\n");
         let verbs = match (fields.get("CallSid"), fields.get("Digits")) {
             ("", _) if said.is_empty() => String::new(),
-            ("", _) => {
-                let text = fitting(|chars| ellipsis(&said, chars).to_string());
-                format!("<Message>{}</Message>", escape(&text))
-            }
+            ("", _) => format!("<Message>{}</Message>", escape(&reply(&said))),
             (_, "") if fields.get("Direction") == "inbound" => {
                 say("Nobody takes calls at this number. It calls when an incident needs you. Goodbye.")
             }
             (_, "") => String::new(),
             (_, digits) => {
                 let keys = Keys::named(fields.get("keys"));
-                let said = ellipsis(&said.replace('#', "incident "), 500);
+                let said = shortened(&said.replace('#', "incident "), 500);
                 let goodbye = say("Goodbye.");
                 if keys.choice(digits).is_some() {
                     format!("{}{goodbye}", say(&said))

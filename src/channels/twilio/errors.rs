@@ -20,7 +20,11 @@ enum Cause {
 
 const LOGIN: &str = "check `account`, `token_file`, `key` and `secret_file` in [deliver.twilio]";
 const BALANCE: &str = "top up the Twilio account, or activate it again in Twilio's console";
-const TRIAL: &str = "upgrade the Twilio trial account, or verify the number in Twilio's console";
+const TRIAL: &str =
+    "upgrade the Twilio account: a trial account sends only Twilio's own texts, and only to verified numbers";
+const UNVERIFIED: &str =
+    "verify the number in Twilio's console, or upgrade the account and have its compliance profile approved";
+const TOLL_FREE: &str = "have the toll-free number verified in Twilio's console, or send from another one";
 const FROM: &str =
     "set `from` and `voice_from` in [deliver.twilio] to numbers of this Twilio account that can send there";
 const SERVICE: &str =
@@ -49,7 +53,9 @@ fn cause(code: u64) -> Cause {
         | 30003..=30006 => Cause::Address,
         20003 | 20404 => Cause::Account(LOGIN),
         10001 | 20005 | 30002 | 90010 => Cause::Account(BALANCE),
-        21219 | 21608 => Cause::Account(TRIAL),
+        10002 | 21607 | 572_006 | 573_002 => Cause::Account(TRIAL),
+        21219 | 21608 | 572_005 | 573_005 => Cause::Account(UNVERIFIED),
+        30032 => Cause::Account(TOLL_FREE),
         21210 | 21212 | 21213 | 21601 | 21603 | 21606 | 21612 | 21659 | 21660 | 21661 => Cause::Account(FROM),
         21701..=21705 => Cause::Account(SERVICE),
         21215 | 21408 => Cause::Account(COUNTRY),
@@ -65,12 +71,19 @@ pub(super) fn outcome(answer: &Answer) -> Outcome {
     let body = answer.json();
     let text = |key: &str| body[key].as_str().unwrap_or_default();
     if answer.status.is_success() {
-        return match text("sid") {
-            "" => Outcome::Unknown { reason: format!("{}, without the message's SID", answer.status) },
-            sid => Outcome::Sent { receipt: sid.to_owned() },
+        let code = body["error_code"].as_u64();
+        return match (text("sid"), failure(text("status"), "", code), code.map(cause)) {
+            ("", ..) => Outcome::Unknown { reason: format!("{}, without the message's SID", answer.status) },
+            (sid, None, _) => Outcome::Sent { receipt: sid.to_owned() },
+            // Twilio has created it, and given it up at once.
+            (_, Some(reason), Some(Cause::Account(todo))) => {
+                Outcome::Retry { reason, after: None, todo: Some(todo) }
+            }
+            (_, Some(reason), Some(Cause::Limit)) => Outcome::Retry { reason, after: None, todo: None },
+            (_, Some(reason), Some(Cause::Address) | None) => Outcome::Permanent { reason },
         };
     }
-    let code = body["code"].as_u64();
+    let code = body["code"].as_u64().filter(|code| *code != 0);
     let reason = match (text("message"), code) {
         ("", _) => answer.status.to_string(),
         (message, Some(code)) => format!("{} ({code})", message.trim_end_matches('.')),
@@ -85,6 +98,10 @@ pub(super) fn outcome(answer: &Answer) -> Outcome {
         // Twilio warns that the message may have been sent.
         status if status.is_server_error() => Outcome::Unknown { reason },
         StatusCode::UNAUTHORIZED => unavailable(None, Some(LOGIN)),
+        // This refusal has no code.
+        _ if code.is_none() && reason.to_lowercase().contains("trial account") => {
+            unavailable(None, Some(TRIAL))
+        }
         _ => match code.map_or(Cause::Account(OTHER), cause) {
             Cause::Address if code == Some(21610) => Outcome::Permanent {
                 reason: format!("{reason}: text START to the number that messages come from"),
@@ -111,6 +128,7 @@ pub(super) fn failure(status: &str, answered_by: &str, code: Option<u64>) -> Opt
     };
     let why = match code {
         None => return Some(status.to_owned()),
+        Some(21610) => "the recipient has texted STOP, and has to text START",
         Some(30001 | 30036) => "it waited too long",
         Some(30002) => "the Twilio account is suspended",
         Some(30003) => "the phone is off or out of reach",
@@ -118,6 +136,7 @@ pub(super) fn failure(status: &str, answered_by: &str, code: Option<u64>) -> Opt
         Some(30005) => "the number does not exist",
         Some(30006) => "a landline, or an unreachable carrier",
         Some(30007) => "the carrier takes it for spam",
+        Some(30032) => return Some(format!("{status}: carriers block the sender's number: {TOLL_FREE}")),
         Some(30034) => "the sender's number is not registered with the carriers",
         Some(code) => return Some(format!("{status} (Twilio's error {code})")),
     };
@@ -147,7 +166,9 @@ mod tests {
             (401, 20003, LOGIN),
             (404, 20404, LOGIN),
             (403, 20005, BALANCE),
-            (400, 21608, TRIAL),
+            (400, 21608, UNVERIFIED),
+            (400, 572_006, TRIAL),
+            (400, 30032, TOLL_FREE),
             (400, 21606, FROM),
             (400, 21408, COUNTRY),
             (400, 21609, CALLBACK),
@@ -191,5 +212,23 @@ mod tests {
         ] {
             assert_eq!(failure(status, answered_by, code).as_deref(), expected, "{status}");
         }
+    }
+
+    #[test]
+    fn a_trial_account_is_explained() {
+        let reason =
+            "Invalid or disallowed parameters provided - trial accounts have limited parameter access";
+        let refused = outcome(&answer(400, &json!({"code": 0, "message": reason})));
+        assert_eq!(refused, Outcome::Retry { reason: reason.to_owned(), after: None, todo: Some(TRIAL) });
+    }
+
+    #[test]
+    fn what_is_created_as_failed_is_not_sent() {
+        let created =
+            |code: u32| outcome(&answer(201, &json!({"sid": "SM1", "status": "failed", "error_code": code})));
+        assert!(matches!(created(21610), Outcome::Permanent { reason } if reason.ends_with("text START")));
+        assert!(
+            matches!(created(30032), Outcome::Retry { reason, todo: Some(TOLL_FREE), .. } if reason.ends_with(TOLL_FREE))
+        );
     }
 }

@@ -4,6 +4,7 @@ mod callbacks;
 mod errors;
 pub mod incoming;
 mod keys;
+mod list;
 mod polling;
 mod settings;
 mod signature;
@@ -62,7 +63,8 @@ pub(super) fn connect(settings: &Settings, proxy: &Proxy, clock: &SharedClock) -
     };
     let path = format!("/2010-04-01/Accounts/{}/", settings.account);
     let twilio = Arc::new(Twilio {
-        client: ProviderClient::new(settings.timeout, proxy, Arc::clone(clock))?,
+        client: ProviderClient::new(settings.timeout, proxy, Arc::clone(clock))?
+            .with_answers_up_to(list::PAGE_BYTES_MAX),
         account: settings.url.join(&path).map_err(|error| error.to_string())?,
         login,
         callbacks: settings.callbacks,

@@ -2,21 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
-use pd_domain::event::ellipsis;
 use pd_pipeline::notify::transport::Outcome;
-use serde_json::Value;
-use url::form_urlencoded::Serializer;
 
-use super::callbacks::incoming;
 use super::errors::failure;
-use super::settings::Sender;
-use super::sms::{Sms, fitting};
+use super::list::List;
+use super::sms::{Sms, reply};
 use super::{NAME, Twilio};
 use crate::answers::{Awaited, AwaitedMessage, Poll, Polled, Received};
 use crate::poll_pause::PollPause;
@@ -28,22 +25,23 @@ const IDLE_PAUSES: u32 = 6;
 const LATELY: Duration = Duration::from_secs(15 * 60);
 /// Texts are read from so long before the position on: the list may show a text after later ones.
 const OVERLAP: Duration = Duration::from_secs(30 * 60);
-/// Maximum number of requests for reports at once, and for pages of texts.
+/// Maximum number of requests for reports at once.
 const REPORTS_MAX: usize = 3;
-const PAGES_MAX: usize = 3;
 
 pub(super) struct Poller {
     twilio: Arc<Twilio>,
     sms: Option<Arc<Sms>>,
     /// When each awaited message is asked for next, by its SID; `None`: it has arrived. It only spares requests.
     checks: Mutex<BTreeMap<Arc<str>, Option<Timestamp>>>,
+    /// Answers may have come before this process began to ask, so it does not begin with a long pause.
+    has_asked: AtomicBool,
     pause: PollPause,
 }
 
 impl Poller {
     pub(super) fn new(twilio: Arc<Twilio>, sms: Option<Arc<Sms>>) -> Self {
         let pause = PollPause::new(NAME, Arc::clone(&twilio.clock));
-        Self { twilio, sms, checks: Mutex::default(), pause }
+        Self { twilio, sms, checks: Mutex::default(), has_asked: AtomicBool::new(false), pause }
     }
 
     /// Waits until it is time to ask. Returns Twilio's messages without a report, each with its resource.
@@ -53,7 +51,8 @@ impl Poller {
             self.twilio.clock.sleep(PAUSE).await;
             own = (awaited.messages)().into_iter().filter_map(|it| Some((resource(&it)?, it))).collect();
             let now = self.twilio.clock.now();
-            if own.iter().any(|(_, message)| now.since(message.sent_at) < LATELY) {
+            let is_first = !self.has_asked.swap(true, Ordering::Relaxed);
+            if is_first || own.iter().any(|(_, message)| now.since(message.sent_at) < LATELY) {
                 break;
             }
         }
@@ -99,26 +98,18 @@ impl Poller {
         Ok(())
     }
 
-    /// The text messages to our number since this position, which is the time of the latest one.
+    /// The text messages to us since this position, which is the time of the latest message in the list.
     async fn texts(&self, position: Option<&str>) -> Result<Poll, Outcome> {
         let Some(sms) = &self.sms else { return Ok(Poll::default()) };
         let now = self.twilio.clock.now();
-        let since = position.and_then(Timestamp::parse).map_or(now, |at| at.min(now)).minus(OVERLAP);
-        let (mut path, mut texts) = (texts_path(since, &sms.from), Vec::new());
-        for _ in 0..PAGES_MAX {
-            let page = self.twilio.read(&path).await?;
-            let messages = page["messages"].as_array().map(Vec::as_slice).unwrap_or_default();
-            let recent = messages.iter().filter_map(|message| Some((sent_at(message)?, message)));
-            let recent: Vec<_> = recent.filter(|(at, _)| *at >= since).collect();
-            let is_last = recent.len() < messages.len() || messages.is_empty();
-            texts.extend(recent.into_iter().filter_map(|(at, message)| Some((at, inbound(at, message)?))));
-            match page["next_page_uri"].as_str() {
-                Some(next) if !is_last => next.clone_into(&mut path),
-                _ => break,
-            }
+        let position = position.and_then(Timestamp::parse).map(|at| at.min(now));
+        let since = position.unwrap_or(now).minus(OVERLAP);
+        let mut list = List::new(&sms.from, since, position.unwrap_or(since));
+        let mut next = Some(list.first_path());
+        while let Some(path) = next {
+            next = list.add(&self.twilio.read(&path).await?)?;
         }
-        let position = texts.iter().map(|(at, _)| *at).max().map(Timestamp::to_iso);
-        Ok(Poll { position, ..Poll::of(texts.into_iter().rev().map(|(_, text)| text).collect()) })
+        Ok(list.into_poll())
     }
 }
 
@@ -155,9 +146,8 @@ impl Polled for Poller {
 
     async fn respond(&self, to: &Received, said: &str) {
         let (Received::Text { from, .. }, Some(sms)) = (to, &self.sms) else { return };
-        let text = fitting(|chars| ellipsis(said, chars).to_string());
         // Nothing follows from its loss: the answer itself was executed.
-        let _unrepeated = sms.write(from, &text, None).await;
+        let _unrepeated = sms.write(from, &reply(said), None).await;
     }
 }
 
@@ -170,28 +160,4 @@ fn resource(message: &AwaitedMessage) -> Option<&'static str> {
         (Channel::Phone, "CA") if is_sid => Some("Calls"),
         _ => None,
     }
-}
-
-/// `None`: it is not to us.
-fn inbound(at: Timestamp, message: &Value) -> Option<Received> {
-    let text = |key: &str| message[key].as_str().unwrap_or_default();
-    incoming(text("sid"), text("from"), text("body"), Some(at)).filter(|_| text("direction") == "inbound")
-}
-
-/// The list of messages to this sender.
-fn texts_path(since: Timestamp, sender: &Sender) -> String {
-    let mut query = Serializer::new(String::new());
-    // By the day; the newest come first.
-    query.append_pair("DateSent>", &since.to_iso()[..10]).append_pair("PageSize", "100");
-    // A messaging service has several numbers.
-    if let Sender::Number(number) = sender {
-        query.append_pair("To", number);
-    }
-    format!("Messages.json?{}", query.finish())
-}
-
-/// When a message came.
-fn sent_at(message: &Value) -> Option<Timestamp> {
-    let at = message["date_sent"].as_str().or_else(|| message["date_created"].as_str())?;
-    Timestamp::parse_rfc2822(at)
 }

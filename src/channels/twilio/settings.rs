@@ -126,7 +126,8 @@ fn is_public(url: &Url) -> bool {
     match url.host() {
         Some(Host::Domain(name)) => {
             let name = name.trim_end_matches('.');
-            name.contains('.') && !PRIVATE.iter().any(|end| name.ends_with(end))
+            // Twilio refuses each message whose callback has an underscore in its host.
+            name.contains('.') && !name.contains('_') && !PRIVATE.iter().any(|end| name.ends_with(end))
         }
         Some(Host::Ipv4(ip)) => {
             !(ip.is_private() || ip.is_loopback() || ip.is_link_local() || ip.is_unspecified())

@@ -9,7 +9,7 @@ use super::keys::Keys;
 use super::settings::Sender;
 use super::{Twilio, international};
 use crate::content::Content;
-use crate::text::simple_signs;
+use crate::text::{cut, simple_signs};
 
 /// The characters that a segment of 153 has room for: the GSM alphabet.
 const ALPHABET: &str = "@£$¥èéùìòÇ\nØø\rÅåΔ_ΦΓΛΩΠΨΣΘΞÆæßÉ !\"#¤%&'()*+,-./0123456789:;<=>?¡ABCDEFGHIJKLMNOPQRSTUVWXYZÄÖÑÜ§¿abcdefghijklmnopqrstuvwxyzäöñüà";
@@ -65,8 +65,30 @@ pub(super) fn text(message: &Message) -> String {
     fitting(|chars| format!("{}{hint}", content.short(chars)))
 }
 
+/// The reply to an answer, in few segments.
+pub(super) fn reply(said: &str) -> String {
+    fitting(|chars| shortened(said, chars))
+}
+
+/// Shortens the longest lines of a reply in the middle: each begins with an incident's number, and ends with how it stands.
+pub(super) fn shortened(said: &str, chars_max: usize) -> String {
+    const GAP: &str = "...";
+    let lines: Vec<Vec<char>> = said.lines().map(|line| line.chars().collect()).collect();
+    let fits =
+        |width: &usize| lines.iter().map(|line| line.len().min(*width) + 1).sum::<usize>() <= chars_max + 1;
+    let Some(width) = (4 * GAP.len()..=chars_max).rev().find(fits) else { return cut(said, chars_max, GAP) };
+    let shorten = |line: &Vec<char>| {
+        if line.len() <= width {
+            return String::from_iter(line);
+        }
+        let (start, end) = (width / 4, line.len() - (width - width / 4 - GAP.len()));
+        format!("{}{GAP}{}", String::from_iter(&line[..start]), String::from_iter(&line[end..]))
+    };
+    lines.iter().map(shorten).collect::<Vec<_>>().join("\n")
+}
+
 /// The longest text that costs few segments; `compose` gets the number of characters that it may use.
-pub(super) fn fitting(compose: impl Fn(usize) -> String) -> String {
+fn fitting(compose: impl Fn(usize) -> String) -> String {
     let mut chars = GSM_MAX;
     loop {
         let text = simple_signs(&compose(chars));
@@ -127,5 +149,16 @@ mod tests {
         assert_eq!(gsm_length("ł"), None);
         // Even if nothing but the link has room.
         assert_eq!(fitting(|chars| "x".repeat(chars + 500)).len(), 500);
+    }
+
+    #[test]
+    fn a_long_reply_keeps_what_was_done_and_what_waits() {
+        let line = |number| format!("#{number} {}: acknowledged by you since 02:15\n", "x".repeat(60));
+        let waiting = "Waiting for you: #9. Reply: ack 9";
+        let text = reply(&((1..=5).map(line).collect::<String>() + waiting));
+        assert!(text.len() <= GSM_MAX && text.ends_with(waiting) && text.contains("\n#5 "), "{text}");
+        assert_eq!(text.matches("acknowledged by you").count(), 5, "{text}");
+        assert_eq!(reply(waiting), waiting);
+        assert!(reply(&"диск\n".repeat(500)).chars().count() <= UNICODE_MAX);
     }
 }

@@ -1,0 +1,145 @@
+//! Finds the texts to us in Twilio's list of messages, which has the newest first and cannot be filtered by direction.
+
+use pd_base::time::Timestamp;
+use pd_pipeline::notify::transport::Outcome;
+use serde_json::Value;
+use url::form_urlencoded::Serializer;
+
+use super::callbacks::incoming;
+use super::settings::Sender;
+use crate::answers::{Poll, Received};
+
+/// A page has 100 messages of up to 1,600 characters, each of which JSON may write as six.
+pub(super) const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Maximum number of pages at once.
+const PAGES_MAX: usize = 100;
+/// After so many, the list is left as soon as it reaches what was read before.
+const OVERLAP_PAGES_MAX: usize = 3;
+
+/// One pass through the list.
+pub(super) struct List<'a> {
+    sender: &'a Sender,
+    since: Timestamp,
+    /// What is older was read before, unless Twilio has listed it late.
+    unread_since: Timestamp,
+    pages: usize,
+    latest: Option<Timestamp>,
+    /// What each text means; the newest first.
+    texts: Vec<Vec<Received>>,
+}
+
+impl<'a> List<'a> {
+    pub(super) fn new(sender: &'a Sender, since: Timestamp, unread_since: Timestamp) -> Self {
+        Self { sender, since, unread_since, pages: 0, latest: None, texts: Vec::new() }
+    }
+
+    pub(super) fn first_path(&self) -> String {
+        let mut query = Serializer::new(String::new());
+        // Only days are specified.
+        query.append_pair("DateSent>", &self.since.to_iso()[..10]).append_pair("PageSize", "100");
+        // A messaging service has several numbers.
+        if let Sender::Number(number) = self.sender {
+            query.append_pair("To", number);
+        }
+        format!("Messages.json?{}", query.finish())
+    }
+
+    /// Returns the path of the next page, if that is needed.
+    pub(super) fn add(&mut self, page: &Value) -> Result<Option<String>, Outcome> {
+        let unreadable = || Outcome::Unknown { reason: "the list of messages cannot be read".to_owned() };
+        let messages = page["messages"].as_array().ok_or_else(unreadable)?;
+        self.pages += 1;
+        let texts: Vec<_> = messages.iter().filter_map(|message| self.text(message)).collect();
+        self.texts.extend(texts);
+        let times = || messages.iter().filter_map(|message| time(message, "date_sent"));
+        self.latest = self.latest.max(times().max());
+        let needed_since = if self.pages < OVERLAP_PAGES_MAX { self.since } else { self.unread_since };
+        let reached = times().next_back();
+        let next = page["next_page_uri"].as_str().filter(|_| reached.is_none_or(|at| at >= needed_since));
+        if next.is_some() && self.pages >= PAGES_MAX {
+            tracing::error!(
+                from = self.unread_since.to_iso(),
+                until = reached.map(Timestamp::to_iso),
+                "Twilio lists too many messages, so answers of this time may be lost: set `callbacks = true` in [deliver.twilio]"
+            );
+            return Ok(None);
+        }
+        Ok(next.map(str::to_owned))
+    }
+
+    pub(super) fn into_poll(self) -> Poll {
+        let received = self.texts.into_iter().rev().flatten().collect();
+        Poll { position: self.latest.map(Timestamp::to_iso), ..Poll::of(received) }
+    }
+
+    /// `None`: it is too old, or not to us.
+    fn text(&self, message: &Value) -> Option<Vec<Received>> {
+        let text = |key: &str| message[key].as_str().unwrap_or_default();
+        let is_ours = match (self.sender, text("messaging_service_sid")) {
+            (Sender::Number(_), _) | (Sender::Service(_), "") => true,
+            (Sender::Service(ours), service) => ours == service,
+        };
+        // Of an incoming message, `date_sent` is when Twilio passed it on.
+        let written_at = time(message, "date_created").or_else(|| time(message, "date_sent"))?;
+        let is_recent = time(message, "date_sent").unwrap_or(written_at) >= self.since;
+        (is_ours && is_recent && text("direction") == "inbound").then(|| {
+            incoming(text("sid"), text("from"), text("body"), Some(written_at)).into_iter().collect()
+        })
+    }
+}
+
+fn time(message: &Value, key: &str) -> Option<Timestamp> {
+    Timestamp::parse_rfc2822(message[key].as_str()?)
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn at(minute: u32) -> String {
+        format!("Mon, 05 Jan 2026 03:{minute:02}:00 +0000")
+    }
+
+    fn message(minute: u32, direction: &str, service: &str) -> Value {
+        json!({
+            "sid": "SM1", "direction": direction, "from": "+49170", "body": "4", "messaging_service_sid": service,
+            "date_created": at(minute - 1), "date_sent": at(minute),
+        })
+    }
+
+    #[test]
+    fn the_list_is_read_until_what_is_known() {
+        let others = |minute, pages| vec![message(minute, "outbound-api", "MG1"); pages];
+        let text = |minute, service| vec![message(minute, "inbound", service)];
+        let [since, unread_since] = [10, 40].map(|minute| Timestamp::parse_rfc2822(&at(minute)).unwrap());
+        // Each message stands for a page.
+        for (all, pages, texts) in [
+            ([others(50, 30), text(45, "MG1"), others(39, 30)], 32, 1),
+            ([others(50, 1), text(20, ""), others(15, 30)], 3, 1),
+            ([others(50, 1), text(9, "MG1"), others(8, 30)], 2, 0),
+            ([others(50, 1), text(45, "MG2"), others(8, 30)], 3, 0),
+            ([others(50, 200), text(45, "MG1"), others(8, 1)], PAGES_MAX, 0),
+        ] {
+            let sender = Sender::Service("MG1".to_owned());
+            let mut list = List::new(&sender, since, unread_since);
+            let is_last = |it: &Value| {
+                list.add(&json!({"messages": [it], "next_page_uri": "/next"})).unwrap().is_none()
+            };
+            assert_eq!(all.concat().iter().position(is_last), Some(pages - 1));
+            let poll = list.into_poll();
+            assert_eq!(
+                (poll.received.len(), poll.position.as_deref()),
+                (texts, Some("2026-01-05T03:50:00Z"))
+            );
+        }
+    }
+
+    #[test]
+    fn an_answer_that_was_cut_is_no_empty_list() {
+        let sender = Sender::Number("+15550100100".to_owned());
+        assert!(List::new(&sender, Timestamp::EPOCH, Timestamp::EPOCH).add(&Value::Null).is_err());
+    }
+}
