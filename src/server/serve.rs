@@ -245,6 +245,7 @@ impl Server {
         let events = EventIntake::new(deps, events, of_events, limits)
             .storing_twice(faults.duplicate_events.subscribe());
         let problem = watch::Sender::new(None);
+        let peers = watch::Sender::default();
         let sources = Arc::new(StatusSources {
             incidents: incidents.clone(),
             notify,
@@ -259,6 +260,7 @@ impl Server {
             stores: config.store.clone(),
             private_files: data_dir.private(&config.store),
             kind: stores.kind.clone(),
+            peers: peers.subscribe(),
             problem: problem.subscribe(),
             active_fault: faults.active.subscribe(),
             shutdown: serving.clone(),
@@ -283,7 +285,7 @@ impl Server {
             store_health,
 
             problem,
-            peers: watch::Sender::new(Arc::default()),
+            peers,
             faults,
         })
     }

@@ -20,7 +20,7 @@ use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Statuses};
 use pd_pipeline::stage::{self, Handle, WorkKind};
-use pd_wire::status::{Health, Job, OVERDUE_SECONDS, Process, Stage, Store, StoreNode};
+use pd_wire::status::{Health, Job, OVERDUE_SECONDS, Process, ProcessReport, Stage, Store, StoreNode};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -48,6 +48,7 @@ pub(super) struct StatusSources {
     pub(super) stores: Stores,
     pub(super) private_files: PrivateFiles,
     pub(super) kind: StoreKind,
+    pub(super) peers: watch::Receiver<Arc<Vec<ProcessReport>>>,
     /// Why this process cannot do all its work.
     pub(super) problem: watch::Receiver<Option<String>>,
     /// The fault that a drill injects at present.
@@ -92,6 +93,7 @@ impl StatusSources {
         );
         hints.extend(self.private_files.warnings());
         hints.extend(self.clock_hint());
+        hints.extend(peers::namesake_hint(&self.peers.borrow(), &self.node));
         hints.extend(self.load.connections.hint(self.clock.monotonic()));
         hints.extend(self.failed_jobs());
         hints.extend(self.incidents.status.borrow().blocked.clone());

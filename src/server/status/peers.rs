@@ -85,10 +85,42 @@ fn open_store(cluster: &Cluster) -> Option<Arc<Store>> {
 
 /// Whether a process has reported lately, or nothing is known yet.
 pub(crate) fn may_run(reports: &[ProcessReport], process: Uuid, now: Timestamp) -> bool {
-    let is_recent = |at: Timestamp| now.since(at) < PUBLISH_INTERVAL + 2 * READ_EVERY + CLOCK_SKEW_MAX;
-    let is_its = |it: &&ProcessReport| it.process.process.parse() == Ok(process);
-    reports.is_empty()
-        || reports.iter().filter(is_its).any(|it| Timestamp::parse(&it.told_at).is_some_and(is_recent))
+    let is_its = |it: &ProcessReport| it.process.process.parse() == Ok(process);
+    reports.is_empty() || reports.iter().any(|it| is_its(it) && is_recent(it, now))
+}
+
+fn is_recent(report: &ProcessReport, now: Timestamp) -> bool {
+    let age_max = PUBLISH_INTERVAL + 2 * READ_EVERY + CLOCK_SKEW_MAX;
+    Timestamp::parse(&report.told_at).is_some_and(|at| now.since(at) < age_max)
+}
+
+/// A hint if another process runs under the name of this one.
+pub(super) fn namesake_hint(reports: &[ProcessReport], node: &str) -> Option<String> {
+    let count = reports.iter().filter(|it| it.process.node == node).count();
+    (count > 1).then(|| {
+        format!("{count} processes run as the node {node}: give each its own `node` in its configuration")
+    })
+}
+
+/// The rows, and the known reports that they have overwritten, if their processes still run: a row is that of a name, so
+/// processes with one name take turns in it. The predecessor of a process has not reported since that one started.
+fn with_namesakes(
+    mut rows: Vec<ProcessReport>,
+    known: &[ProcessReport],
+    now: Timestamp,
+) -> Vec<ProcessReport> {
+    let is_overwritten = |old: &ProcessReport, row: &ProcessReport| {
+        let times = Timestamp::parse(&old.told_at).zip(Timestamp::parse(&row.process.started_at));
+        row.process.node == old.process.node
+            && row.process.process != old.process.process
+            && times.is_some_and(|(told_at, started_at)| told_at.since(started_at) > CLOCK_SKEW_MAX)
+    };
+    let hidden =
+        known.iter().filter(|old| is_recent(old, now) && rows.iter().any(|row| is_overwritten(old, row)));
+    let hidden: Vec<_> = hidden.cloned().collect();
+    rows.extend(hidden);
+    rows.sort_by(|a, b| (&a.process.node, &a.process.process).cmp(&(&b.process.node, &b.process.process)));
+    rows
 }
 
 /// Publishes this process's status for the others, and reads theirs, until the shutdown. It is displayed, and shows
@@ -107,7 +139,9 @@ pub(crate) async fn exchange_status(
             presence = Presence::open(store).await.ok();
         }
         if let Some(presence) = &presence {
-            let now = clock.monotonic();
+            let (now, node) = (clock.monotonic(), me.borrow().node.clone());
+            // Before the row is overwritten, or another process with this name might never be seen.
+            read_reports(presence, &publish, &node, &clock).await;
             if told_at.is_none_or(|at| now.saturating_sub(at) >= PUBLISH_INTERVAL) {
                 told_at = Some(now);
                 let mut row = Process::clone(&me.borrow());
@@ -117,19 +151,62 @@ pub(crate) async fn exchange_status(
                 if let Err(failure) = presence.report(&row.node, clock.now(), &text).await {
                     tracing::debug!(%failure, "cannot publish the status of this process");
                 }
-            }
-            match presence.reports().await {
-                Ok(rows) => {
-                    let oldest = clock.now().minus(PEER_AGE_MAX);
-                    let peers = rows.into_iter().filter(|row| row.at >= oldest).filter_map(|row| {
-                        let process = serde_json::from_str(&row.text).ok()?;
-                        Some(ProcessReport { process, told_at: row.at.to_iso() })
-                    });
-                    publish.send_replace(Arc::new(peers.collect()));
-                }
-                Err(failure) => tracing::debug!(%failure, "cannot read the status of the other processes"),
+                read_reports(presence, &publish, &node, &clock).await;
             }
         }
         shutdown.run_until_cancelled(clock.sleep(READ_EVERY)).await;
+    }
+}
+
+async fn read_reports(
+    presence: &Presence,
+    publish: &watch::Sender<Arc<Vec<ProcessReport>>>,
+    node: &str,
+    clock: &SharedClock,
+) {
+    let rows = match presence.reports().await {
+        Ok(rows) => rows,
+        Err(failure) => return tracing::debug!(%failure, "cannot read the status of the other processes"),
+    };
+    let (now, known) = (clock.now(), Arc::clone(&publish.borrow()));
+    let rows = rows.into_iter().filter(|row| row.at >= now.minus(PEER_AGE_MAX)).filter_map(|row| {
+        let process = serde_json::from_str(&row.text).ok()?;
+        Some(ProcessReport { process, told_at: row.at.to_iso() })
+    });
+    let reports = with_namesakes(rows.collect(), &known, now);
+    if let (None, Some(hint)) = (namesake_hint(&known, node), namesake_hint(&reports, node)) {
+        tracing::error!("{hint}");
+    }
+    publish.send_replace(Arc::new(reports));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_processes_with_one_name_are_noticed_and_a_restart_is_not() {
+        let at = |second: i64| Timestamp::from_millis(second * 1000);
+        let mut known = Vec::new();
+        // When the row is read; whose it is, when that process started and when it wrote; which processes count.
+        for (now, (id, started, told), running) in [
+            (15, (1, 0, 15), &[1][..]),
+            (20, (2, 18, 19), &[2]),
+            (35, (2, 18, 34), &[2]),
+            (40, (3, 38, 39), &[3]),
+            (50, (2, 18, 49), &[2, 3]),
+            (55, (3, 38, 54), &[2, 3]),
+            (70, (3, 38, 69), &[2, 3]),
+            (85, (3, 38, 84), &[3]),
+        ] {
+            let (node, process) = ("pd-1".to_owned(), Uuid::from_u128(id).to_string());
+            let process = Process { node, process, started_at: at(started).to_iso(), ..Process::default() };
+            known =
+                with_namesakes(vec![ProcessReport { process, told_at: at(told).to_iso() }], &known, at(now));
+            let found: Vec<_> = (1..=3).filter(|id| may_run(&known, Uuid::from_u128(*id), at(now))).collect();
+            assert_eq!(found, running, "{now}");
+            assert_eq!(namesake_hint(&known, "pd-1").is_some(), running.len() > 1, "{now}");
+            assert_eq!(namesake_hint(&known, "pd-2"), None);
+        }
     }
 }
