@@ -7,6 +7,7 @@ import chats
 import clients
 import ntfy
 import senders
+import twilio_sdk
 from rig import Rig
 
 RUNS = {
@@ -17,6 +18,7 @@ RUNS = {
     "ntfy": ntfy.run,
     "pagerduty": clients.python_pagerduty,
     "go-pagerduty": lambda rig: rig.program(f"{clients.GO} pagerduty"),
+    "twilio": twilio_sdk.judge,
     "pdjs": lambda rig: rig.program(f"node {clients.PDJS}"),
     "pagerduty-cli": clients.pagerduty_cli,
     "pagerduty-mcp": clients.mcp,
