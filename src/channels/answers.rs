@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use http::HeaderMap;
 use pd_base::time::Timestamp;
 use pd_domain::answer::Choice;
+use pd_domain::answer::consent::Consent;
 use pd_domain::channel::Channel;
 use pd_domain::id::UserId;
 
@@ -51,6 +52,8 @@ pub enum Received {
         /// That of the message.
         token: String,
     },
+    /// Somebody has told the provider to stop text messages, or to send them again. The provider replies itself.
+    Consent { from: String, consent: Consent, written_at: Option<Timestamp> },
     /// A message did not arrive after all.
     Undelivered {
         /// That of the message.

@@ -42,7 +42,8 @@ pub(super) fn buttons_for(purpose: Purpose) -> &'static [Button] {
         | Purpose::Ping
         | Purpose::StatusChange
         | Purpose::Post
-        | Purpose::Shift(_) => &[],
+        | Purpose::Shift(_)
+        | Purpose::OptedOut => &[],
     }
 }
 

@@ -26,6 +26,7 @@ pub(super) fn subject(message: &Message, chars_max: usize) -> String {
     match &message.kind {
         MessageKind::Incidents(all) => incidents_text(all, chars_max),
         MessageKind::Shift(shift) => shift_text(message, shift),
+        MessageKind::OptedOut => "pd cannot page you by text message: you replied STOP, CANCEL or the like. Text START to the same number".to_owned(),
         MessageKind::Test { code: Some(code), .. } => format!("Your code for pd is {code}"),
         MessageKind::Test { code: None, .. } => "Test message: pd can reach you here".to_owned(),
     }
@@ -86,6 +87,7 @@ pub(super) fn kind(about: &AboutIncident) -> &'static str {
         | Purpose::Reopened
         | Purpose::Event(_)
         | Purpose::Shift(_)
+        | Purpose::OptedOut
         | Purpose::Ping => "",
     }
 }
@@ -107,7 +109,8 @@ pub(super) fn suggested_command(about: &AboutIncident) -> Option<SuggestedComman
         | Purpose::Ping
         | Purpose::StatusChange
         | Purpose::Post
-        | Purpose::Shift(_) => return None,
+        | Purpose::Shift(_)
+        | Purpose::OptedOut => return None,
         Purpose::Responder => ("Help", "help", "responder join"),
         Purpose::Reminder => ("Resolve", "resolve", "resolve"),
         Purpose::Triggered

@@ -14,8 +14,9 @@ use strum::VariantNames;
 use uuid::Uuid;
 
 use super::action::UndoResult;
+use super::answer::consent::ConsentChange;
 use super::answer::poll::PollChange;
-use super::answer::{Answer, AnswerResult, Choice, Said};
+use super::answer::{Address, Answer, AnswerResult, Choice, Said};
 use super::desired::Desired;
 use super::event::DedupKey;
 use super::forward::queue::Progress;
@@ -400,6 +401,11 @@ pub enum Operation {
     AdvanceForward(Box<Progress>),
     /// Decide what an answer means, and do that. From format 6 on.
     ReceiveAnswer(Box<Answer>),
+    /// Somebody has texted STOP or START. From format 6 on.
+    ChangeConsent {
+        address: Address,
+        change: ConsentChange,
+    },
     /// From format 6 on.
     ChangePoll {
         provider: Arc<str>,

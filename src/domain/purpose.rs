@@ -43,6 +43,8 @@ pub enum Purpose {
     Post,
     /// A shift starts or ends. It is about no incident.
     Shift(ShiftNotice),
+    /// The user has texted STOP from another contact method. It is about no incident. From format 6 on.
+    OptedOut,
 }
 
 impl Purpose {
@@ -59,7 +61,8 @@ impl Purpose {
             | Self::Ping
             | Self::StatusChange
             | Self::Post
-            | Self::Shift(_) => false,
+            | Self::Shift(_)
+            | Self::OptedOut => false,
         }
     }
 
@@ -74,7 +77,7 @@ impl Purpose {
     }
 
     pub fn is_about_incident(self) -> bool {
-        !matches!(self, Self::Ping | Self::Shift(_))
+        !matches!(self, Self::Ping | Self::Shift(_) | Self::OptedOut)
     }
 
     /// Whether it is for people, rather than for an object that subscribes to events.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
+use super::answer::consent::{Consent, ConsentChange};
 pub use super::channel::Channel;
 use pd_base::fields::is_default;
 use pd_base::kind::Kind;
@@ -127,9 +128,17 @@ pub struct ContactHealth {
     /// When its owner last answered a test that was sent there. From format 6 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_answered_at: Option<Timestamp>,
+    /// What its owner has last asked of the provider. From format 6 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consent: Option<ConsentChange>,
 }
 
 impl ContactHealth {
+    /// Since when the provider blocks messages, because its owner has texted STOP.
+    pub fn opted_out_at(&self) -> Option<Timestamp> {
+        self.consent.filter(|it| it.consent == Consent::Withdrawn).map(|it| it.at)
+    }
+
     /// Whether a test that was sent there at this time has been answered.
     pub fn has_answered_test(&self, sent_at: Timestamp) -> bool {
         self.test_answered_at.is_some_and(|at| at >= sent_at)

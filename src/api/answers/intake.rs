@@ -9,6 +9,7 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::mutex::Mutex;
 use pd_channels::answers::Received;
 use pd_channels::{ContactAddress, check_address};
+use pd_domain::answer::consent::ConsentChange;
 use pd_domain::answer::conversation::Conversations;
 use pd_domain::answer::plan::{Plan, plan};
 use pd_domain::answer::{
@@ -97,6 +98,11 @@ impl Intake {
                 let answer = Answer { id: Some(hashed(id)), from, written_at, said: Said::Text(text.into()) };
                 self.submit(answer).await.map(Handled::Decided)
             }
+            Received::Consent { from, consent, written_at } => {
+                let change =
+                    ConsentChange { at: written_at.unwrap_or_else(|| self.clock.now()), consent: *consent };
+                self.change_consent(self.address(Channel::Sms, from), change).await.map(|()| Handled::Silent)
+            }
             Received::Undelivered { token, receipt, reason } => {
                 if let Some(grant) = self.keyring.read_answer(token) {
                     self.report(&grant, receipt, reason).await?;
@@ -122,6 +128,19 @@ impl Intake {
         let texts = read.iter().flat_map(ContactAddress::spellings);
         let fingerprints = texts.map(|text| self.keyring.fingerprint(&text)).collect();
         Address { channel, fingerprints, country_code: read.and_then(|it| it.country_code) }
+    }
+
+    async fn change_consent(&self, address: Address, change: ConsentChange) -> Result<(), SubmitError> {
+        self.wait_for(|state| state.account.is_some()).await?;
+        let state = self.state();
+        if state.format < CONVERSATIONS || change.contact_methods(&state, &address).is_empty() {
+            return Ok(());
+        }
+        drop(state);
+        self.commands
+            .submit(Actor::SERVER, None, Operation::ChangeConsent { address, change })
+            .await
+            .map(drop)
     }
 
     /// Commands go first, so a text could overtake the note about the message that it answers.

@@ -23,6 +23,7 @@ pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Fin
     let users = view.state.users.values();
     let of = |user| {
         let found = methods(view, user, channels).into_iter().chain(all_failed(view, user, channels));
+        let found = found.chain(opted_out(view, user, channels));
         found.chain(unverified(view, user, channels)).chain(time_zone(view, user)).collect::<Vec<_>>()
     };
     let teams = view.state.team_channels.values().filter_map(|team| team_channel(view, team, channels));
@@ -84,10 +85,29 @@ fn all_failed(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opt
         "user {}: the last message failed by every contact method: {first}; correct them, then run `pd user test '{0}'`",
         user.name
     );
-    let is_needed = view.state.policies.referrers(user.id).next().is_some()
-        || view.state.schedules.referrers(user.id).next().is_some();
-    let severity = if is_needed { PROBLEM } else { WARNING };
+    let severity = if is_needed(view, user) { PROBLEM } else { WARNING };
     Some(finding(view.reference(user.id), "contact_methods_fail", severity, summary))
+}
+
+fn is_needed(view: &View<'_>, user: &User) -> bool {
+    view.state.policies.referrers(user.id).next().is_some()
+        || view.state.schedules.referrers(user.id).next().is_some()
+}
+
+/// Telephones that have texted STOP: a problem if their user has nothing else.
+fn opted_out(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Option<Finding> {
+    let usable = user.contact_methods.iter().filter(|method| channels.contains(&method.channel));
+    let (blocked, others): (Vec<_>, Vec<_>) =
+        usable.partition(|method| method.health.opted_out_at().is_some());
+    let labels: Vec<_> = blocked.iter().take(REASONS_MAX).map(|method| &*method.label).collect();
+    let summary = format!(
+        "user {}: has texted STOP, so the provider blocks text messages to {}; text START from that telephone, then run `pd user test '{0}'`",
+        user.name,
+        labels.join(", ")
+    );
+    let severity = if others.is_empty() && is_needed(view, user) { PROBLEM } else { WARNING };
+    (!blocked.is_empty())
+        .then(|| finding(view.reference(user.id), "contact_method_opted_out", severity, summary))
 }
 
 /// New addresses whose owner has not confirmed the code that was sent there.

@@ -25,6 +25,7 @@ pub(crate) fn health(health: &ContactHealth, is_canary: bool) -> wire_contact::C
         last_result: result.map(str::to_owned),
         last_failure: health.failure.as_deref().map(str::to_owned),
         last_sent_at: health.sent_at.map(Timestamp::to_iso_millis),
+        opted_out_at: health.opted_out_at().map(Timestamp::to_iso_millis),
         last_failed_at: health.failed_at.map(Timestamp::to_iso_millis),
         test_answered_at: health.test_answered_at.map(Timestamp::to_iso_millis),
     }

@@ -36,8 +36,8 @@ pub(super) struct Content {
     pub(super) code: Option<String>,
     /// Where its recipient confirms it without a terminal.
     confirm_url: Option<String>,
-    /// The reader's time zone, if it is about a shift.
-    shift_zone: Option<String>,
+    /// What follows the headline, if it is neither a test nor about incidents.
+    remark: Option<String>,
     /// The reader's name.
     pub(super) user: String,
     /// The most urgent first; empty: a test, or a message about a shift.
@@ -92,9 +92,13 @@ pub(super) struct IncidentContent {
 
 impl Content {
     pub(super) fn of(message: &Message) -> Self {
-        let (code, shift_zone) = match &message.kind {
+        let (code, remark) = match &message.kind {
             MessageKind::Incidents(_) => (None, None),
-            MessageKind::Shift(_) => (None, Some(message.to.zone.name().to_owned())),
+            MessageKind::Shift(_) => {
+                let zone = message.to.zone.name();
+                (None, Some(format!("Times are in {zone}. `pd oncall` shows who is on call.")))
+            }
+            MessageKind::OptedOut => (None, Some("Your reply has changed no incident.".to_owned())),
             MessageKind::Test { code, .. } => (code.clone(), None),
         };
         let duplicate = "This may be a duplicate: delivery of an earlier message is unconfirmed.";
@@ -103,7 +107,7 @@ impl Content {
             headline: subject(message, 250),
             code,
             confirm_url: confirm_url(message),
-            shift_zone,
+            remark,
             duplicate: message.may_repeat.then_some(duplicate),
             user: one_line(&message.to.name),
             incidents: message.about().iter().map(incident).collect(),
@@ -167,9 +171,9 @@ impl Content {
                     let page = page.unwrap_or_default();
                     format!("To confirm that this reaches {}, {page}run: pd user verify {code}", self.user)
                 }
-                None => match (&self.confirm_url, &self.shift_zone) {
+                None => match (&self.confirm_url, &self.remark) {
                     (Some(url), _) => format!("To confirm that pages reach {}, open {url}", self.user),
-                    (None, Some(zone)) => format!("Times are in {zone}. `pd oncall` shows who is on call."),
+                    (None, Some(remark)) => remark.clone(),
                     (None, None) => format!("This is a test for {}. There is nothing to do.", self.user),
                 },
             });

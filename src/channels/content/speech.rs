@@ -54,7 +54,7 @@ impl Content {
         if let Some(custom) = &self.custom {
             return custom.to_string();
         }
-        if self.shift_zone.is_some() {
+        if self.remark.is_some() {
             return format!("This is P D. {}.", self.headline);
         }
         let Some(first) = self.incidents.first() else {

@@ -123,7 +123,10 @@ impl Socket {
             let received = pressed(&message["payload"]);
             let ids = received.iter().filter_map(|received| match received {
                 Received::Choice { id, .. } => Some(id.clone()),
-                Received::Text { .. } | Received::Question { .. } | Received::Undelivered { .. } => None,
+                Received::Text { .. }
+                | Received::Question { .. }
+                | Received::Consent { .. }
+                | Received::Undelivered { .. } => None,
             });
             envelopes.extend(ids.map(|id| (id, message.clone())));
             if !received.is_empty() {

@@ -1,6 +1,7 @@
 //! What Twilio calls `/answers/twilio` for: text messages and pressed keys, and reports of what did not arrive.
 
 use pd_base::time::Timestamp;
+use pd_domain::answer::consent::Consent;
 use pd_domain::channel::Channel;
 use url::form_urlencoded;
 
@@ -11,21 +12,12 @@ use super::voice::{ask, escape, key_url, response, say};
 use super::{NAME, signature};
 use crate::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
 
-/// Words by which recipients control whether Twilio may write to them; Twilio answers these itself.
-const CONTROL_WORDS: [&str; 12] = [
-    "STOP",
-    "STOPALL",
-    "UNSUBSCRIBE",
-    "CANCEL",
-    "END",
-    "QUIT",
-    "REVOKE",
-    "OPTOUT",
-    "START",
-    "UNSTOP",
-    "HELP",
-    "INFO",
-];
+/// Words that Twilio answers itself if they are all that a text says.
+const STOP_WORDS: [&str; 8] = ["STOP", "STOPALL", "UNSUBSCRIBE", "CANCEL", "END", "QUIT", "REVOKE", "OPTOUT"];
+const START_WORDS: [&str; 2] = ["START", "UNSTOP"];
+const HELP_WORDS: [&str; 2] = ["HELP", "INFO"];
+/// It ends a STOP, and is an answer, too.
+const YES: &str = "YES";
 
 pub(super) struct SignedCallbacks {
     /// The account's. Never logged.
@@ -69,15 +61,19 @@ impl Callbacks for SignedCallbacks {
         if !signature::is_valid(&self.token, callback.url, &fields.form, signed.unwrap_or_default()) {
             return Err(CallbackError::Forged);
         }
-        let received = match (fields.get("MessageSid"), fields.get("CallSid")) {
+        Ok(match (fields.get("MessageSid"), fields.get("CallSid")) {
             ("", "") => return Err(CallbackError::Invalid("neither a message nor a call".to_owned())),
-            ("", call) => answer_of_call(&fields, call),
+            ("", call) => Vec::from_iter(answer_of_call(&fields, call)),
             (sid, _) => match fields.get("MessageStatus") {
-                "" | "receiving" | "received" => incoming(sid, fields.get("From"), fields.get("Body"), None),
-                status => report(&fields, sid, status),
+                "" | "receiving" | "received" => {
+                    // A messaging service can have words of its own, and says which of Twilio's one of them stands for.
+                    let is_yes = fields.get("Body").trim().eq_ignore_ascii_case(YES);
+                    let word = Some(fields.get("OptOutType")).filter(|word| !word.is_empty() && !is_yes);
+                    incoming(sid, fields.get("From"), word.unwrap_or(fields.get("Body")), None)
+                }
+                status => Vec::from_iter(report(&fields, sid, status)),
             },
-        };
-        Ok(received.into_iter().collect())
+        })
     }
 
     fn respond(&self, callback: &Callback<'_>, said: &[String]) -> CallbackResponse {
@@ -107,13 +103,20 @@ impl Callbacks for SignedCallbacks {
     }
 }
 
-/// A text message that somebody wrote; `None`: it is for Twilio.
-pub(super) fn incoming(sid: &str, from: &str, text: &str, written_at: Option<Timestamp>) -> Option<Received> {
-    if CONTROL_WORDS.contains(&text.trim().to_uppercase().as_str()) {
-        return None;
+/// What a text message means that somebody wrote.
+pub(super) fn incoming(sid: &str, from: &str, text: &str, written_at: Option<Timestamp>) -> Vec<Received> {
+    let consent = |consent| Received::Consent { from: from.to_owned(), consent, written_at };
+    let answer = || {
+        let (id, from, text) = (sid.to_owned(), from.to_owned(), text.to_owned());
+        Received::Text { id, channel: Channel::Sms, from, text, written_at, reply_to: None }
+    };
+    match text.trim().to_uppercase().as_str() {
+        word if STOP_WORDS.contains(&word) => vec![consent(Consent::Withdrawn)],
+        word if START_WORDS.contains(&word) => vec![consent(Consent::Given)],
+        word if HELP_WORDS.contains(&word) => Vec::new(),
+        YES => vec![consent(Consent::Given), answer()],
+        _ => vec![answer()],
     }
-    let (id, from, text) = (sid.to_owned(), from.to_owned(), text.to_owned());
-    Some(Received::Text { id, channel: Channel::Sms, from, text, written_at, reply_to: None })
 }
 
 fn answer_of_call(fields: &Fields, sid: &str) -> Option<Received> {
@@ -183,10 +186,31 @@ mod tests {
             }]
         );
         assert!(response.contains("<Message>#7 a&lt;b: acknowledged by you</Message>"), "{response}");
-        for word in ["STOP", " stop ", "Help"] {
-            let (received, response) = call("", &text(word), &[]);
-            assert_eq!(received, [], "{word}");
-            assert!(response.ends_with("<Response></Response>"), "{response}");
+        assert!(call("", &text("STOP"), &[]).1.ends_with("<Response></Response>"));
+    }
+
+    #[test]
+    fn some_words_are_for_twilio() {
+        for (body, stands_for, expected) in [
+            ("STOP", "", "Withdrawn"),
+            (" Cancel ", "", "Withdrawn"),
+            ("arrêt", "STOP", "Withdrawn"),
+            ("stop it", "", "stop it"),
+            ("unstop", "", "Given"),
+            ("Yes", "START", "Given, Yes"),
+            ("Help", "", ""),
+        ] {
+            let form =
+                [("MessageSid", "SM1"), ("From", "+49170"), ("Body", body), ("OptOutType", stands_for)];
+            let meaning = |received: Received| match received {
+                Received::Consent { consent, .. } => format!("{consent:?}"),
+                Received::Text { text, .. } => text,
+                other => panic!("{other:?}"),
+            };
+            assert_eq!(
+                call("", &form, &[]).0.into_iter().map(meaning).collect::<Vec<_>>().join(", "),
+                expected
+            );
         }
     }
 

@@ -34,7 +34,8 @@ impl Keys {
             | Purpose::Ping
             | Purpose::StatusChange
             | Purpose::Post
-            | Purpose::Shift(_) => None,
+            | Purpose::Shift(_)
+            | Purpose::OptedOut => None,
         }
     }
 

@@ -82,9 +82,8 @@ impl<'a> List<'a> {
         // Of an incoming message, `date_sent` is when Twilio passed it on.
         let written_at = time(message, "date_created").or_else(|| time(message, "date_sent"))?;
         let is_recent = time(message, "date_sent").unwrap_or(written_at) >= self.since;
-        (is_ours && is_recent && text("direction") == "inbound").then(|| {
-            incoming(text("sid"), text("from"), text("body"), Some(written_at)).into_iter().collect()
-        })
+        (is_ours && is_recent && text("direction") == "inbound")
+            .then(|| incoming(text("sid"), text("from"), text("body"), Some(written_at)))
     }
 }
 

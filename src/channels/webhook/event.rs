@@ -52,7 +52,9 @@ pub(super) fn ping(message: &Message) -> webhook::Body {
             agent: None,
             client: None,
             data: webhook::Data::Ping(webhook::Ping {
-                message: if matches!(message.kind, MessageKind::Shift(_)) || confirm_url(message).is_some() {
+                message: if matches!(message.kind, MessageKind::Shift(_) | MessageKind::OptedOut)
+                    || confirm_url(message).is_some()
+                {
                     notice_line(message)
                 } else {
                     "Hello from pd!".to_owned()
@@ -117,7 +119,8 @@ fn event_type(about: &AboutIncident) -> String {
         | Purpose::Ping
         | Purpose::StatusChange
         | Purpose::Post
-        | Purpose::Shift(_) => about.incident.status.as_str(),
+        | Purpose::Shift(_)
+        | Purpose::OptedOut => about.incident.status.as_str(),
         Purpose::Escalated => "escalated",
         Purpose::Unacknowledged => "unacknowledged",
         Purpose::Reassigned => "reassigned",
@@ -148,7 +151,8 @@ fn occurred_at(message: &Message, about: &AboutIncident) -> Timestamp {
         | Purpose::Ping
         | Purpose::StatusChange
         | Purpose::Post
-        | Purpose::Shift(_) => incident.status_changed_at,
+        | Purpose::Shift(_)
+        | Purpose::OptedOut => incident.status_changed_at,
     }
 }
 
@@ -189,7 +193,8 @@ fn data(message: &Message, about: &AboutIncident) -> webhook::Data {
         | Purpose::Ping
         | Purpose::StatusChange
         | Purpose::Post
-        | Purpose::Shift(_) => incident_data(about),
+        | Purpose::Shift(_)
+        | Purpose::OptedOut => incident_data(about),
     }
 }
 

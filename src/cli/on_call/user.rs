@@ -151,7 +151,9 @@ pub(crate) fn describe_health(health: &ContactHealth, moment: &TimeFormat) -> St
     let unverified =
         health.unverified.then(|| "not confirmed by a code: `pd user test` sends one".to_owned());
     let answered = health.test_answered_at.as_ref().map(|at| format!("test answered {}", moment.show(at)));
-    [sent, answered, failed, unverified].into_iter().flatten().collect::<Vec<_>>().join("; ")
+    let opted_out =
+        health.opted_out_at.as_ref().map(|at| format!("blocked by a STOP {}: text START", moment.show(at)));
+    [opted_out, sent, answered, failed, unverified].into_iter().flatten().collect::<Vec<_>>().join("; ")
 }
 
 fn describe_linked(method: &Linked<ContactMethod>) -> String {

@@ -3,6 +3,7 @@
 //! Reading order: [`Answer`] and [`AnswerResult`]; [`conversation`], what was sent and answered; `words` and `quotation`,
 //! how people write; [`plan`], which message is meant; `operations`, what a choice does; [`poll`], who asks providers.
 
+pub mod consent;
 pub mod conversation;
 mod grant;
 mod operations;

@@ -179,7 +179,9 @@ pub(super) fn message(
         Some(AboutIncident { answer_url: token.map(|token| context.links.answer(&token)), ..about })
     });
     let parts: Vec<_> = parts.collect();
-    let (kind, token) = if parts.is_empty() {
+    let (kind, token) = if needed.first()?.purpose == Purpose::OptedOut {
+        (MessageKind::OptedOut, None)
+    } else if parts.is_empty() {
         // A token without incidents is that of a test.
         (notice(state, claim, needed.first()?.purpose, context.keyring, at), token(Vec::new()))
     } else {

@@ -97,7 +97,11 @@ impl EventLoader {
 /// incident is short, except for the first.
 fn has_details(purpose: Purpose) -> bool {
     match purpose {
-        Purpose::StatusUpdate { .. } | Purpose::Ping | Purpose::StatusChange | Purpose::Shift(_) => false,
+        Purpose::StatusUpdate { .. }
+        | Purpose::Ping
+        | Purpose::StatusChange
+        | Purpose::Shift(_)
+        | Purpose::OptedOut => false,
         Purpose::Event(event) => event.what == EventType::Triggered,
         Purpose::Triggered
         | Purpose::Escalated

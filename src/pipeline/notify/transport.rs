@@ -56,6 +56,8 @@ pub enum MessageKind {
     Incidents(Vec<AboutIncident>),
     /// A shift starts or ends, or its test page is due.
     Shift(AboutShift),
+    /// The reader has texted STOP from another contact method.
+    OptedOut,
     /// A user tests whether messages arrive.
     Test {
         /// Confirms a new address to whoever gets it.
@@ -70,14 +72,14 @@ impl Message {
     pub fn about(&self) -> &[AboutIncident] {
         match &self.kind {
             MessageKind::Incidents(about) => about,
-            MessageKind::Shift(_) | MessageKind::Test { .. } => &[],
+            MessageKind::Shift(_) | MessageKind::OptedOut | MessageKind::Test { .. } => &[],
         }
     }
 
     pub fn about_mut(&mut self) -> &mut [AboutIncident] {
         match &mut self.kind {
             MessageKind::Incidents(about) => about,
-            MessageKind::Shift(_) | MessageKind::Test { .. } => &mut [],
+            MessageKind::Shift(_) | MessageKind::OptedOut | MessageKind::Test { .. } => &mut [],
         }
     }
 
@@ -94,7 +96,7 @@ impl Message {
     /// Whether an answer only says that it has arrived: a user's test, a code, or the test page before a shift.
     pub fn is_test(&self) -> bool {
         match &self.kind {
-            MessageKind::Incidents(_) => false,
+            MessageKind::Incidents(_) | MessageKind::OptedOut => false,
             MessageKind::Shift(shift) => shift.kind == ShiftNoticeKind::Test,
             MessageKind::Test { .. } => true,
         }
@@ -110,6 +112,7 @@ impl Message {
         match &self.kind {
             MessageKind::Incidents(about) => about.iter().any(is_loud),
             MessageKind::Shift(_) => self.is_test(),
+            MessageKind::OptedOut => false,
             MessageKind::Test { urgency, .. } => *urgency == Urgency::High,
         }
     }

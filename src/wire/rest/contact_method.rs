@@ -49,6 +49,9 @@ pub struct ContactHealth {
     /// When its owner last answered a test that was sent there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub test_answered_at: Option<String>,
+    /// Since when the provider blocks messages, because their recipient has texted STOP.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub opted_out_at: Option<String>,
 }
 
 /// A code that was sent to a new address.

@@ -7,6 +7,7 @@ use pd_base::time::Timestamp;
 
 use super::draft::Draft;
 use super::publish;
+use crate::answer::consent::{Consent, ConsentChange};
 use crate::id::ContactMethodId;
 use crate::incident::NotifyOutcome;
 use crate::incidents::fact::Fact;
@@ -70,7 +71,11 @@ fn changed(
     };
     let health = match outcome {
         NotifyOutcome::Sent { .. } => {
-            ContactHealth { sent_at: Some(now), failure: None, is_unconfirmed: false, ..old.clone() }
+            // A START was missed. A page shows less: it may have been on its way before the STOP.
+            let is_lifted = recorded == Recorded::Always && old.opted_out_at().is_some();
+            let consent =
+                is_lifted.then_some(ConsentChange { at: now, consent: Consent::Given }).or(old.consent);
+            ContactHealth { consent, sent_at: Some(now), failure: None, is_unconfirmed: false, ..old.clone() }
         }
         NotifyOutcome::Failed { reason } | NotifyOutcome::Undelivered { reason, .. } => failed(reason, false),
         NotifyOutcome::Unknown { reason } => failed(reason, true),

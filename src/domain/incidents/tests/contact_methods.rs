@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::commands::{assert_done, assert_rejected};
 use super::world::{World, sealed};
+use crate::answer::consent::{Consent, ConsentChange};
 use crate::answer::conversation::{About, Conversations, Delivery, SentMessage};
 use crate::answer::plan::plan;
 use crate::answer::{Address, Answer, Effect, Said, Writer};
@@ -181,4 +182,47 @@ fn a_new_number_is_unverified_until_its_code_or_an_answer_comes_back() {
     let answer = Operation::Answer { contact_method: sms, incidents: vec![number], operations };
     world.submit(Some("ann"), answer);
     assert!(!health(&world, sms).unverified);
+}
+
+#[test]
+fn a_stop_marks_the_telephone_and_is_told_once_by_the_other_methods() {
+    use Consent::{Given, Withdrawn};
+    let (mut world, ann) = world();
+    let mail = world.state.users[&ann].contact_methods[0].id;
+    let sms = add(&mut world, "eve", Channel::Sms, "+49170");
+    let start = world.now;
+    let text = |second, consent| Operation::ChangeConsent {
+        address: Address { channel: Channel::Sms, fingerprints: vec!["+49170".into()], country_code: None },
+        change: ConsentChange { at: start.plus(Duration::from_secs(second)), consent },
+    };
+    assert_rejected(&mut world, text(0, Withdrawn), "run `pd store upgrade`");
+    world.submit(None, Operation::EnableFormat { format: 6 });
+    // Polling reads the earlier texts again.
+    for (second, consent, is_blocked, notices) in [
+        (0, Given, false, 0),
+        (1, Withdrawn, true, 1),
+        (1, Withdrawn, true, 1),
+        (0, Given, true, 1),
+        (1, Given, false, 1),
+        (1, Withdrawn, false, 1),
+        (3, Withdrawn, true, 2),
+        (1, Given, true, 2),
+    ] {
+        world.submit(None, text(second, consent));
+        let told = world.log.iter().filter_map(|(_, fact)| match fact {
+            Fact::UserPaged(paged) if paged.purpose == Purpose::OptedOut => {
+                Some(paged.steps.iter().map(|step| step.contact.id).collect::<Vec<_>>())
+            }
+            _ => None,
+        });
+        assert_eq!(told.collect::<Vec<_>>(), vec![vec![mail]; notices], "{second} {consent:?}");
+        assert_eq!(health(&world, sms).opted_out_at().is_some(), is_blocked, "{second} {consent:?}");
+    }
+    // Only a test shows that a START was missed.
+    world.now = start.plus(Duration::from_secs(9));
+    for (number, is_blocked) in [(7, true), (0, false)] {
+        end(&mut world, sms, number, NotifyOutcome::Sent { receipt: "r".into() });
+        world.submit(None, text(3, Withdrawn));
+        assert_eq!(health(&world, sms).opted_out_at().is_some(), is_blocked);
+    }
 }

@@ -60,7 +60,7 @@ impl Draft {
                 .collect()
         };
         let (asks, informs) = (numbers(true), numbers(false));
-        let about = if !asks.is_empty() || !informs.is_empty() {
+        let about = if !asks.is_empty() || !informs.is_empty() || page.purpose == Purpose::OptedOut {
             About::Incidents {
                 informs: informs.difference(&asks).copied().collect(),
                 asks: Vec::from_iter(asks),

@@ -1,6 +1,8 @@
-//! Commands about whether messages reach a contact method: tests, and the codes that confirm a new address.
+//! Commands about whether messages reach a contact method: tests, the codes that confirm a new address, and STOP.
 
 use super::check;
+use crate::answer::Address;
+use crate::answer::consent::{Consent, ConsentChange};
 use crate::command::{Actor, CommandOutput, Rejection};
 use crate::format::CONVERSATIONS;
 use crate::id::{ContactMethodId, UserId};
@@ -81,4 +83,27 @@ fn change_health(
         let method = Box::new(ContactMethod { health, ..method.clone() });
         draft.emit(Fact::ContactMethodSet { user, method });
     }
+}
+
+/// People text `Cancel` or `End` and mean an incident. So they are told what it did, by their other contact methods.
+pub(super) fn change_consent(
+    draft: &mut Draft,
+    address: &Address,
+    change: ConsentChange,
+) -> Result<CommandOutput, Rejection> {
+    check::format(draft, CONVERSATIONS)?;
+    let changed = change.contact_methods(&draft.state, address);
+    for methods in changed.chunk_by(|(one, _), (other, _)| one == other) {
+        let user = check::find::<User>(draft, methods[0].0)?;
+        for method in methods.iter().filter_map(|(_, id)| user.contact_method(*id)) {
+            let health = ContactHealth { consent: Some(change), ..method.health.clone() };
+            let method = Box::new(ContactMethod { health, ..method.clone() });
+            draft.emit(Fact::ContactMethodSet { user: user.id, method });
+        }
+        if change.consent == Consent::Withdrawn {
+            let user = check::find::<User>(draft, user.id)?;
+            page::tell_user(draft, &user, None, Purpose::OptedOut, |it| it.health.opted_out_at().is_none());
+        }
+    }
+    Ok(CommandOutput::Changed)
 }

@@ -248,6 +248,9 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::RateIncident { incident, worth_it } => rating::rate(draft, user, *incident, *worth_it),
         Operation::AdvanceForward(progress) => forward::advance(draft, progress),
         Operation::ReceiveAnswer(received) => answer::receive(draft, received),
+        Operation::ChangeConsent { address, change } => {
+            contact_method::change_consent(draft, address, *change)
+        }
         Operation::ChangePoll { provider, change } => answer::change_poll(draft, provider, change),
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
