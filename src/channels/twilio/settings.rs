@@ -199,6 +199,7 @@ mod tests {
             (Some("https://203.0.113.7/pd"), true),
             (Some("http://localhost:7433"), false),
             (Some("http://pd:7433"), false),
+            (Some("https://on_call.example.com"), false),
             (Some("https://pd.corp.internal"), false),
             (Some("http://10.0.0.7"), false),
             (Some("http://[::1]:7433"), false),

@@ -2,5 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod equal;
+mod polling;
 mod replay;
 mod tests;

@@ -11,7 +11,7 @@ mod slack;
 mod teams;
 mod telegram;
 mod tls;
-mod twilio;
+pub(crate) mod twilio;
 mod webhook;
 
 use std::sync::Arc;

@@ -1,9 +1,12 @@
 //! Twilio: what each answer means, who is reached next, and what people answer by text and by key.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
+mod polling;
+
 use std::time::Duration;
 
 use pd_channels::Transports;
+use pd_domain::answer::plan::FRUITLESS_MAX;
 use pd_domain::channel::Channel;
 use pd_pipeline::notify::transport::Outcome;
 use pd_server::config::Config;
@@ -13,12 +16,12 @@ use super::{clock, outcome_text};
 use pd_kit::doubles::twilio::{
     ACCOUNT, Failure, LANDLINE, NUMBER, Server, TOKEN, UNSUBSCRIBED, press, report, write,
 };
-use pd_kit::rig::Rig;
+use pd_kit::rig::{Rig, event};
 use pd_pipeline::notify::fixture;
 
 /// How long something immediate may take on a busy machine.
 const SOON: Duration = Duration::from_secs(60);
-const ANN: &str = "+4917012345671";
+pub(crate) const ANN: &str = "+4917012345671";
 const BOB: &str = "+4917012345672";
 
 fn config(server: &Server, token_file: &std::path::Path, more: &str) -> String {
@@ -36,14 +39,12 @@ fn start(server: &Server, more: &str) -> Rig {
     std::fs::write(&token_file, format!("{TOKEN}\n")).unwrap();
     rig.configure(&config(server, &token_file, more));
     rig.up();
-    rig.wait_until("the format is the newest", SOON, || {
-        rig.get("/status").json()["status"]["format"].as_u64().is_some_and(|format| format >= 4)
-    });
+    rig.apply(&json!({}));
     rig
 }
 
 /// Creates a user with these contact methods: the type, the number, and after how many minutes it is used.
-fn user(rig: &Rig, name: &str, methods: &[(&str, &str, u32)]) -> String {
+pub(crate) fn user(rig: &Rig, name: &str, methods: &[(&str, &str, u32)]) -> String {
     let user = json!({"user": {"type": "user", "name": name, "email": format!("{name}@example.com")}});
     let user = rig.rest("POST", "/users", Some(&user))["user"]["id"].as_str().unwrap().to_owned();
     for list in ["notification_rules", "contact_methods"] {
@@ -76,13 +77,38 @@ fn page(rig: &Rig, users: &[String]) {
     rig.rest("PUT", &format!("/escalation_policies/{}", policy.as_str().unwrap()), Some(&change));
 }
 
-fn incident(rig: &Rig, number: u64) -> Value {
+/// Opens an incident that pages this user at once: the first page of a service does not wait for a bundle. Returns its number.
+pub(crate) fn open(rig: &Rig, user: &str) -> u64 {
+    let number = rig.get("/status").json()["status"]["incidents"]["opened"].as_u64().unwrap() + 1;
+    let (name, key) = (format!("shop {number}"), format!("{number:a>32}"));
+    let level = json!({"delay": "30m", "targets": [{"user": format!("{user}@example.com")}]});
+    rig.apply(&json!({
+        "escalation_policies": [{"name": name, "levels": [level]}],
+        "services": [{"name": name, "escalation_policy": name, "integrations": [{"name": "events", "key": key}]}],
+    }));
+    assert_eq!(rig.post_event(&event(&key, "trigger", &format!("db{number}"))).status, 202);
+    rig.wait_until("it is open", SOON, || !incident(rig, number).is_null());
+    number
+}
+
+/// The same, and waits until the page is recorded as sent.
+pub(crate) fn open_and_page(rig: &Rig, user: &str) -> u64 {
+    let number = open(rig, user);
+    rig.wait_until("it is sent", SOON, || outcomes(rig, number).first().is_some_and(|it| it.0 == "success"));
+    number
+}
+
+fn statuses<const N: usize>(rig: &Rig, numbers: [u64; N]) -> [Value; N] {
+    numbers.map(|number| incident(rig, number)["status"].clone())
+}
+
+pub(crate) fn incident(rig: &Rig, number: u64) -> Value {
     let incidents = rig.list("/incidents", "incidents");
     incidents.into_iter().find(|it| it["incident_number"] == number).unwrap_or_default()
 }
 
 /// An incident's log entries of one type, such as `acknowledge`.
-fn entries(rig: &Rig, number: u64, kind: &str) -> Vec<Value> {
+pub(crate) fn entries(rig: &Rig, number: u64, kind: &str) -> Vec<Value> {
     let incident = incident(rig, number);
     let Some(id) = incident["id"].as_str() else { return Vec::new() };
     let entries = rig.list(&format!("/incidents/{id}/log_entries"), "log_entries");
@@ -162,8 +188,85 @@ fn a_text_message_is_answered_by_a_digit() {
     assert_eq!(entries(&rig, 1, "acknowledge").len(), 1);
     let (status, said) = write(&rig.url(), "SM3", BOB, "6", TOKEN);
     assert_eq!((status, &incident(&rig, 1)["status"]), (200, &json!("acknowledged")), "{said}");
-    let (_, said) = write(&rig.url(), "SM4", ANN, "STOP", TOKEN);
-    assert!(said.ends_with("<Response></Response>"), "{said}");
+}
+
+/// Returns a function that texts, and returns the TwiML of the reply.
+fn telephone(number: &str) -> impl FnMut(&Rig, &str) -> String {
+    let mut count = 0;
+    move |rig, text| {
+        count += 1;
+        let (status, said) = write(&rig.url(), &format!("SM{number}{count}"), number, text, TOKEN);
+        assert_eq!(status, 200, "{said}");
+        said
+    }
+}
+
+#[test]
+fn texts_answer_several_pages_and_a_machine_gets_few_replies() {
+    let server = Server::start();
+    let rig = start(&server, "callbacks = true");
+    user(&rig, "ann", &[("sms", "+52 55 1234 5678", 0)]);
+    user(&rig, "bob", &[("sms", "+44 07700 900123", 0)]);
+    let (mut ann, mut bob) = (telephone("+5215512345678"), telephone("+447700900123"));
+
+    let pages = ["ann"; 2].map(|user| open_and_page(&rig, user));
+    let said = ann(&rig, "4");
+    assert!(said.contains("<Message>#2 ") && said.contains("Waiting for you: #1."), "{said}");
+    assert_eq!(statuses(&rig, pages), ["triggered", "acknowledged"]);
+    assert!(ann(&rig, "4").contains("<Message>#1 "));
+    assert_eq!(statuses(&rig, pages), ["acknowledged"; 2]);
+
+    let pages = ["bob"; 2].map(|user| open_and_page(&rig, user));
+    assert_eq!(server.sent_to("+447700900123").len(), 2);
+    assert_eq!(bob(&rig, "ack all").matches("acknowledged by you").count(), 2);
+    assert_eq!(statuses(&rig, pages), ["acknowledged"; 2]);
+
+    let replies = (0..40).filter(|_| bob(&rig, "I am driving and will answer later").contains("<Message>"));
+    assert_eq!(replies.count(), FRUITLESS_MAX);
+    let mut stranger = telephone(BOB);
+    assert_eq!((0..40).filter(|_| stranger(&rig, "OK").contains("<Message>")).count(), FRUITLESS_MAX);
+    assert!(bob(&rig, "resolve all").contains("resolved by you"));
+}
+
+#[test]
+fn a_page_can_be_answered_after_a_kill_between_its_send_and_its_record() {
+    let server = Server::start();
+    let mut rig = start(&server, "callbacks = true\ntimeout = '30s'");
+    user(&rig, "ann", &[("sms", ANN, 0)]);
+    server.fail_once(Failure::AcceptAndHang);
+    let number = open(&rig, "ann");
+    server.wait_for(ANN, 1, SOON);
+    rig.restart();
+    let said = telephone(ANN)(&rig, "4");
+    assert_eq!(statuses(&rig, [number]), ["acknowledged"], "{said}");
+}
+
+#[test]
+fn whoever_texts_stop_is_told_and_shown_until_start() {
+    let server = Server::start();
+    let rig = start(&server, "callbacks = true");
+    let ann = user(&rig, "ann", &[("sms", ANN, 0), ("phone", ANN, 5)]);
+    let bob = user(&rig, "bob", &[("sms", BOB, 0)]);
+    page(&rig, &[ann, bob]);
+    let severities = || -> Vec<Value> {
+        let check: Value = serde_json::from_slice(&rig.get("/check").body).unwrap();
+        let findings = check["check"]["findings"].as_array().unwrap().iter();
+        findings
+            .filter(|it| it["type"] == "contact_method_opted_out")
+            .map(|it| it["severity"].clone())
+            .collect()
+    };
+    let (mut ann, mut bob) = (telephone(ANN), telephone(BOB));
+    assert!(ann(&rig, "Cancel").ends_with("<Response></Response>"));
+    let call = server.wait_for(ANN, 1, SOON);
+    assert!(call.get("Twiml").contains("cannot page you by text message"), "{call:?}");
+    assert_eq!(severities(), ["warning"]);
+    ann(&rig, "START");
+    bob(&rig, "STOP");
+    assert_eq!(severities(), ["problem"]);
+    assert!(String::from_utf8_lossy(&rig.pd(&["check"]).stdout).contains("user bob: has texted STOP"));
+    assert!(rig.ok(&["user", "show", "bob"]).contains("blocked by a STOP"));
+    assert!(!rig.ok(&["user", "show", "ann@example.com"]).contains("STOP"));
 }
 
 #[test]
@@ -232,28 +335,4 @@ fn no_message_is_lost_or_repeated() {
         let about = sent.iter().filter(|sent| sent.get("Body").contains(&format!("disk of {title}")));
         assert_eq!(about.count(), count, "{title} to {to}: {sent:?}");
     }
-}
-
-#[test]
-fn answers_arrive_without_a_public_address() {
-    let server = Server::start();
-    let rig = start(&server, "");
-    let ann = user(&rig, "ann", &[("sms", ANN, 0)]);
-    let bob = user(&rig, "bob", &[("phone", BOB, 0)]);
-    page(&rig, &[ann, bob]);
-    assert_eq!(rig.trigger("first").status, 202);
-    let sent = server.wait_for(ANN, 1, SOON);
-    assert_eq!(sent.get("StatusCallback"), "");
-    rig.wait_until("it is sent", SOON, || outcomes(&rig, 1).first().is_some_and(|it| it.0 == "success"));
-    server.receive(ANN, "4");
-    rig.wait_until("the answer is found", SOON, || incident(&rig, 1)["status"] == "acknowledged");
-    let reply = server.wait_for(ANN, 2, SOON);
-    assert!(reply.get("Body").contains("acknowledged by you"), "{reply:?}");
-
-    assert_eq!(rig.trigger("second").status, 202);
-    let sent = server.wait_for(ANN, 3, SOON);
-    server.end(&sent.sid, "undelivered", Some(30005));
-    let call = server.wait_for(BOB, 1, SOON);
-    assert!(!call.get("Twiml").contains("<Gather"), "{call:?}");
-    assert_eq!(server.sent_to(ANN).len(), 3);
 }

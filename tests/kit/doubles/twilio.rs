@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{Read as _, Write as _};
-use std::net::TcpStream as Connection;
+use std::net::{IpAddr, Ipv4Addr, TcpStream as Connection};
 use std::time::Duration;
 
 use aws_lc_rs::hmac;
@@ -24,6 +24,8 @@ pub const ACCOUNT: &str = "AC00000000000000000000000000000001";
 pub const TOKEN: &str = "9f2b6c0e1d3a4857";
 /// The account's only number.
 pub const NUMBER: &str = "+15550100100";
+/// A messaging service with that number.
+pub const SERVICE: &str = "MG00000000000000000000000000000001";
 /// A number whose owner has written STOP, and one that takes no text messages.
 pub const UNSUBSCRIBED: &str = "+15550100610";
 pub const LANDLINE: &str = "+15550100614";
@@ -75,8 +77,12 @@ struct Record {
     /// Requests for messages and calls, accepted or not.
     attempts: usize,
     sent: Vec<Sent>,
-    /// Messages to our number, the newest first.
-    received: VecDeque<Value>,
+    /// The list of messages, the oldest first.
+    listed: Vec<Value>,
+    /// So many of them show in the list; `None`: all.
+    shown: Option<usize>,
+    /// Who has asked for the first page of the list, each time.
+    polls: Vec<IpAddr>,
     failures: VecDeque<Failure>,
 }
 
@@ -87,9 +93,14 @@ pub struct Server {
 
 impl Server {
     pub fn start() -> Self {
+        Self::start_at(IpAddr::V4(Ipv4Addr::LOCALHOST))
+    }
+
+    /// Like [`start`](Self::start), on another address of this machine.
+    pub fn start_at(at: IpAddr) -> Self {
         let record = Shared::new(Record::default());
         let shared = record.clone();
-        let running = ServerThread::start(move |stream| {
+        let running = ServerThread::start_at(at, move |stream| {
             let record = shared.clone();
             async move {
                 // A client that disconnects ends its connection; nothing else is affected.
@@ -136,15 +147,24 @@ impl Server {
 
     /// Somebody writes to our number, and Twilio stores it for whoever asks.
     pub fn receive(&self, from: &str, text: &str) {
-        let now = jiff::Timestamp::from_millisecond(SystemClock::new().now().as_millis()).unwrap();
-        let at = now.strftime("%a, %d %b %Y %H:%M:%S +0000").to_string();
-        self.record.with(|record| {
-            let sid = format!("SM{:032x}", 0xf000 + record.received.len());
-            record.received.push_front(json!({
-                "sid": sid, "direction": "inbound", "status": "received", "from": from, "to": NUMBER,
-                "body": text, "date_sent": at, "error_code": null,
-            }));
-        });
+        self.record.with(|record| record.list("inbound", from, NUMBER, text));
+    }
+
+    /// Another program of the account sends a text.
+    pub fn send_for_others(&self, text: &str) {
+        self.record.with(|record| record.list("outbound-api", NUMBER, "+15550100199", text));
+    }
+
+    /// Whatever happens during `work` happens between two polls.
+    pub fn between_polls(&self, work: impl FnOnce()) {
+        self.record.with(|record| record.shown = Some(record.listed.len()));
+        work();
+        self.record.with(|record| record.shown = None);
+    }
+
+    /// Who has asked for the list of messages, each time.
+    pub fn polls(&self) -> Vec<IpAddr> {
+        self.record.with(|record| record.polls.clone())
     }
 
     /// A message ends like this, for whoever asks.
@@ -213,9 +233,10 @@ pub fn post(url: &str, form: &[(&str, &str)], token: &str) -> (u16, String) {
 }
 
 async fn serve(stream: TcpStream, record: &Shared<Record>) -> std::io::Result<()> {
+    let client = stream.peer_addr()?.ip();
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream, 1).await? {
-        let (answer, failure) = record.with(|record| record.answer(&request));
+        let (answer, failure) = record.with(|record| record.answer(&request, client));
         let (status, body) = match (answer, failure) {
             (_, Some(Failure::AcceptAndReset)) => return stream.get_mut().set_zero_linger(),
             (_, Some(Failure::AcceptAndHang)) => std::future::pending().await,
@@ -244,7 +265,38 @@ fn refusal(status: u16, code: u32) -> (u16, Value) {
 type Answer = Result<(u16, Value), (u16, u32)>;
 
 impl Record {
-    fn answer(&mut self, request: &Request) -> (Answer, Option<Failure>) {
+    fn list(&mut self, direction: &str, from: &str, to: &str, text: &str) {
+        let now = jiff::Timestamp::from_millisecond(SystemClock::new().now().as_millis()).unwrap();
+        let at = now.strftime("%a, %d %b %Y %H:%M:%S +0000").to_string();
+        self.listed.push(json!({
+            "sid": format!("SM{:032x}", 0xf000 + self.listed.len()), "direction": direction, "from": from, "to": to,
+            "status": if direction == "inbound" { "received" } else { "sent" },
+            "body": text, "date_created": at, "date_sent": at, "error_code": null,
+        }));
+    }
+
+    /// The newest first. The token of a page is the number of messages that are left.
+    fn page(&self, path: &str, mut query: BTreeMap<String, String>) -> Answer {
+        let number = |name: &str| query.get(name).and_then(|it| it.parse::<usize>().ok());
+        let size = Some(number("PageSize").unwrap_or(50))
+            .filter(|size| (1..=1000).contains(size))
+            .ok_or((400, 20001))?;
+        let end = number("PageToken").or(self.shown).unwrap_or(self.listed.len());
+        let is_asked =
+            |(_, message): &(usize, &Value)| query.get("To").is_none_or(|to| message["to"] == to.as_str());
+        let mut left = self.listed[..end].iter().enumerate().rev().filter(is_asked);
+        let messages: Vec<_> = left.by_ref().take(size).map(|(_, message)| message).collect();
+        let next = left.next().map(|(at, _)| at + 1).map(|end| {
+            query.insert("PageToken".to_owned(), end.to_string());
+            format!(
+                "{path}?{}",
+                form_urlencoded::Serializer::new(String::new()).extend_pairs(&query).finish()
+            )
+        });
+        Ok((200, json!({"messages": messages, "next_page_uri": next})))
+    }
+
+    fn answer(&mut self, request: &Request, client: IpAddr) -> (Answer, Option<Failure>) {
         let login = format!("Basic {}", BASE64_STANDARD.encode(format!("{ACCOUNT}:{TOKEN}")));
         if request.header("authorization") != login {
             return (Err((401, 20003)), None);
@@ -262,9 +314,8 @@ impl Record {
                 // Each message of an old account would be listed.
                 let is_bounded = query.get("DateSent>").is_some_and(|day| day.len() == 10);
                 assert!(is_bounded, "{query:?}");
-                let to = |message: &&Value| query.get("To").is_none_or(|to| message["to"] == to.as_str());
-                let messages: Vec<_> = self.received.iter().filter(to).collect();
-                (Ok((200, json!({"messages": messages, "next_page_uri": null}))), None)
+                self.polls.extend((!query.contains_key("PageToken")).then_some(client));
+                (self.page(path, query), None)
             }
             ("GET", resource) => {
                 let sid = resource.split_once('/').map_or("", |(_, sid)| sid.trim_end_matches(".json"));
@@ -299,7 +350,10 @@ fn fields(text: &[u8]) -> BTreeMap<String, String> {
 /// The documented conditions of a message or a call.
 fn check(form: &BTreeMap<String, String>, is_call: bool) -> Result<(), u32> {
     let get = |name: &str| form.get(name).map_or("", String::as_str);
-    let is_url = |url: &str| url.len() <= 4_000 && Url::parse(url).is_ok_and(|url| url.has_host());
+    let is_url = |url: &str| {
+        url.len() <= 4_000
+            && Url::parse(url).is_ok_and(|url| url.host_str().is_some_and(|host| !host.contains('_')))
+    };
     let callback = get("StatusCallback");
     let digits = get("To").strip_prefix('+').unwrap_or_default();
     let is_number = (8..=15).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_digit());
@@ -327,7 +381,7 @@ fn check(form: &BTreeMap<String, String>, is_call: bool) -> Result<(), u32> {
             (is_number, 21211),
             (get("To") != UNSUBSCRIBED, 21610),
             (get("To") != LANDLINE, 21614),
-            (get("From") == NUMBER, 21606),
+            (get("From") == NUMBER || get("MessagingServiceSid") == SERVICE, 21606),
             (!get("Body").is_empty(), 21602),
             (get("Body").chars().count() <= 1_600, 21617),
             (callback.is_empty() || is_url(callback), 21609),

@@ -1,0 +1,66 @@
+//! Twilio without a public address: `pd` asks for answers and reports, also after a restart.
+
+use std::time::Duration;
+
+use pd_kit::doubles::twilio::{NUMBER, SERVICE, Server, TOKEN};
+use pd_kit::rig::Rig;
+use serde_json::json;
+
+use super::{ANN, BOB, SOON, open_and_page, start, statuses, user};
+
+/// Twilio's times are to the second.
+fn next_second() {
+    std::thread::sleep(Duration::from_secs(1));
+}
+
+#[test]
+fn a_text_is_about_what_came_before_it_and_is_used_once() {
+    let server = Server::start();
+    let mut rig = start(&server, "");
+    user(&rig, "ann", &[("sms", ANN, 0), ("phone", ANN, 10)]);
+    user(&rig, "bob", &[("sms", BOB, 0)]);
+    let [first, late] = ["ann", "bob"].map(|user| open_and_page(&rig, user));
+    assert_eq!(server.wait_for(ANN, 1, SOON).get("StatusCallback"), "");
+    rig.ok(&["resolve", &late.to_string()]);
+    let mut second = 0;
+    server.between_polls(|| {
+        next_second();
+        server.receive(ANN, "6");
+        server.receive(BOB, "6");
+        second = open_and_page(&rig, "ann");
+    });
+    let reply = server.wait_for(ANN, 3, SOON);
+    assert!(reply.get("Body").contains("resolved by you"), "{reply:?}");
+    assert!(server.wait_for(BOB, 2, SOON).get("Body").starts_with("Nothing changed."));
+    assert_eq!(statuses(&rig, [first, second]), ["resolved", "triggered"]);
+
+    rig.restart();
+    let new = open_and_page(&rig, "bob");
+    server.end(&server.wait_for(ANN, 2, SOON).sid, "undelivered", Some(30005));
+    // Not ten minutes later.
+    let call = server.wait_for(ANN, 4, SOON);
+    assert!(call.is_call() && !call.get("Twiml").contains("<Gather"), "{call:?}");
+    // With its reply, all texts before it have been read again.
+    server.receive(BOB, "what?");
+    assert!(server.wait_for(BOB, 4, SOON).get("Body").contains("Reply 4 to acknowledge"));
+    assert_eq!(statuses(&rig, [second, new]), ["triggered"; 2]);
+    assert_eq!([ANN, BOB].map(|to| server.sent_to(to).len()), [4; 2]);
+}
+
+#[test]
+fn other_messages_of_the_account_hide_no_answer() {
+    let server = Server::start();
+    let mut rig = Rig::prepare("");
+    rig.configure(&server.config(&rig.secret_file("token", TOKEN)).replace(NUMBER, SERVICE));
+    rig.up();
+    rig.apply(&json!({}));
+    user(&rig, "ann", &[("sms", ANN, 0)]);
+    let number = open_and_page(&rig, "ann");
+    server.between_polls(|| {
+        server.receive(ANN, "4");
+        // Each page of them has almost half a megabyte.
+        (0..450).for_each(|_| server.send_for_others(&"語".repeat(1_600)));
+    });
+    let reply = server.wait_for(ANN, 2, SOON);
+    assert_eq!(statuses(&rig, [number]), ["acknowledged"], "{reply:?}");
+}
