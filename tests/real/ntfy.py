@@ -17,6 +17,7 @@ CONFIG = """
 listen-http: "127.0.0.1:2586"
 auth-file: "ntfy-users.db"
 auth-default-access: "read-only"
+visitor-request-limit-exempt-hosts: "127.0.0.1"
 """
 TRACE = "  at com.example.shop.checkout.PaymentService.<init>(PaymentService.java:217) ~[shop-checkout-4.2.jar:4.2]\n" * 35
 PODS = {

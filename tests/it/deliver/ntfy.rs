@@ -187,8 +187,8 @@ fn a_test_is_loud_and_its_page_says_whether_it_was_answered() {
     rig.wait_until("answers to tests are recorded", SOON, || {
         rig.rest("GET", "/status", None)["status"]["format"].as_u64() >= Some(CONVERSATIONS.into())
     });
-    page_by(&rig, "ann", "oncall-x7", None);
-    rig.ok(&["user", "test", "ann"]);
+    page_by(&rig, "bob", "oncall-x7", None);
+    rig.ok(&["user", "test", "bob"]);
     let test = server.published().remove(0);
     assert_eq!((&test["priority"], &test["actions"][0]["label"]), (&json!(5), &json!("It reached me")));
     let page = || {
@@ -198,7 +198,7 @@ fn a_test_is_loud_and_its_page_says_whether_it_was_answered() {
     assert!(page().contains("It reached me"), "{}", page());
     assert!(press(&rig, &test["actions"][0]).starts_with("HTTP/1.1 200"));
     assert!(page().contains("This was a test"), "{}", page());
-    assert!(rig.ok(&["user", "show", "ann"]).contains("test answered"));
+    assert!(rig.ok(&["user", "show", "bob"]).contains("test answered"));
 }
 
 #[test]

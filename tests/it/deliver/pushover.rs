@@ -93,22 +93,22 @@ fn a_test_rings_until_it_is_confirmed_or_answered_elsewhere() {
     rig.wait_until("the state has messages", SOON, || {
         rig.rest("GET", "/status", None)["status"]["format"].as_u64() >= Some(CONVERSATIONS.into())
     });
-    let ann = page_by(&rig, KIND, "ann", &key("ann"), None);
-    assert_eq!(rig.pd(&["user", "test", "ann", "--wait", "1s"]).status.code(), Some(1));
+    let bob = page_by(&rig, KIND, "bob", &key("bob"), None);
+    assert_eq!(rig.pd(&["user", "test", "bob", "--wait", "1s"]).status.code(), Some(1));
     assert_eq!((server.messages()[0]["priority"].as_str(), server.ringing()), ("2", 1));
-    assert!(!rig.ok(&["user", "show", "ann"]).contains("test answered"));
+    assert!(!rig.ok(&["user", "show", "bob"]).contains("test answered"));
     // Its code is an answer, too.
     let code: String = server.messages()[0]["title"].chars().filter(char::is_ascii_digit).collect();
-    rig.ok(&["user", "verify", &code, "--user", &ann]);
+    rig.ok(&["user", "verify", &code, "--user", &bob]);
     rig.wait_until("it stops", SOON, || server.ringing() == 0);
-    assert!(rig.ok(&["user", "show", "ann"]).contains("test answered"));
+    assert!(rig.ok(&["user", "show", "bob"]).contains("test answered"));
 
     let told = std::thread::scope(|scope| {
         scope.spawn(|| {
             server.wait_until_it_rings(SOON);
             server.confirm();
         });
-        rig.ok(&["user", "test", "ann", "--wait", "90s", "-o", "json"])
+        rig.ok(&["user", "test", "bob", "--wait", "90s", "-o", "json"])
     });
     assert_eq!(serde_json::from_str::<Value>(&told).unwrap()[0]["result"], "answered", "{told}");
     assert_eq!(server.violations(), Vec::<String>::new());
