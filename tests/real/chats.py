@@ -93,11 +93,13 @@ def slack(rig: Rig) -> None:
         return str(rig.sh(f"pd {command}", HOME=str(home)))
 
     def statuses() -> set[str]:
-        return {incident["status"] for incident in json.loads(pd("api GET /incidents"))["incidents"]}
+        incidents = json.loads(pd("api GET /incidents"))["incidents"]
+        return {incident["status"] for incident in incidents if incident["service"]["summary"] == "shop"}
 
     until(lambda: pd("list"))
     pd("user create bob@example.org --name Bob")
     until(lambda: pd("user contact add bob slack U012AB3CD"))
+    pd("user rule add bob slack")
     pd("policy create ops bob")
     pd("service create shop --policy ops")
     key = json.loads(pd("integration add shop events --name sender -o json"))["integration_key"]
