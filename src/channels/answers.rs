@@ -47,6 +47,13 @@ pub enum Received {
         token: String,
         choice: Choice,
     },
+    /// Somebody wrote a command, and the provider knows the message but not who wrote.
+    Command {
+        id: String,
+        /// That of the message.
+        token: String,
+        text: String,
+    },
     /// Somebody wants to know how things stand.
     Question {
         /// That of the message.
@@ -59,6 +66,13 @@ pub enum Received {
         /// That of the message.
         token: String,
         /// The provider's id of the message, as in its outcome.
+        receipt: String,
+        reason: String,
+    },
+    /// The same, from a provider that has no room for a token.
+    UndeliveredReceipt {
+        /// Those by which the provider sends.
+        channels: Vec<Channel>,
         receipt: String,
         reason: String,
     },

@@ -23,6 +23,7 @@ use pd_domain::id::UserId;
 use pd_domain::incident::{LogEntryKind, NotifyOutcome};
 use pd_domain::incidents::state::State;
 use pd_domain::notify;
+use pd_domain::notify::limits::REPORT_TIMEOUT;
 use pd_pipeline::keyring::Keyring;
 use tokio::sync::watch;
 
@@ -31,6 +32,8 @@ use crate::sha256_hex;
 
 /// How long an answer or a report waits until the incidents stage knows its message.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A message that has no receipt so long after its claim will get none.
+const SENDING_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Clone)]
 pub struct Intake {
@@ -79,6 +82,16 @@ impl Intake {
             Received::Choice { id, token, choice } => {
                 let Some(grant) = self.keyring.read_answer(token) else { return Ok(Handled::InvalidToken) };
                 self.answer(grant, Said::Choice(choice.clone()), Some(id)).await.map(Handled::Decided)
+            }
+            Received::Command { id, token, text } => {
+                let Some(grant) = self.keyring.read_answer(token) else { return Ok(Handled::InvalidToken) };
+                self.answer(grant, Said::Text(own_words(text).into()), Some(id)).await.map(Handled::Decided)
+            }
+            Received::UndeliveredReceipt { channels, receipt, reason } => {
+                if let Some(grant) = self.grant_of_receipt(channels, receipt).await? {
+                    self.report(&grant, receipt, reason).await?;
+                }
+                Ok(Handled::Silent)
             }
             Received::Question { token } => {
                 Ok(self.keyring.read_answer(token).map_or(Handled::InvalidToken, Handled::Asked))
@@ -206,6 +219,37 @@ impl Intake {
             self.unrecorded.lock().add_answer(Arc::new(answer.decided(result.clone(), self.clock.now())));
         }
         Ok(result)
+    }
+
+    /// What the token of the message with this receipt permits. `None`: no report on it is awaited, as on the second part
+    /// of a long text message.
+    async fn grant_of_receipt(
+        &self,
+        channels: &[Channel],
+        receipt: &str,
+    ) -> Result<Option<AnswerGrant>, SubmitError> {
+        self.wait_for_messages().await?;
+        let now = self.clock.now();
+        let find = |state: &State| {
+            let earlier = (state.format < CONVERSATIONS).then(|| Conversations::from_timelines(state));
+            let recent = earlier.as_ref().unwrap_or(&state.conversations).recent(now, REPORT_TIMEOUT);
+            let named = recent.map(|(_, message)| message).filter(|message| {
+                channels.contains(&message.channel)
+                    && message.can_be_answered()
+                    && message.receipt().is_some_and(|known| **known == *receipt)
+            });
+            let message = named.max_by_key(|message| message.at)?;
+            Some(AnswerGrant::new(state, message.contact_method, message.asks().to_vec(), message.at))
+        };
+        // A report can overtake the outcome that has its receipt. Earlier formats do not show what is being sent.
+        let may_be_sending = |state: &State| {
+            state.format < CONVERSATIONS
+                || state.conversations.recent(now, SENDING_MAX).any(|(_, message)| {
+                    channels.contains(&message.channel) && message.at <= now && message.receipt().is_none()
+                })
+        };
+        self.wait_for(|state| find(state).is_some() || !may_be_sending(state)).await?;
+        Ok(find(&self.state()))
     }
 
     async fn report(&self, grant: &AnswerGrant, receipt: &str, reason: &str) -> Result<(), SubmitError> {

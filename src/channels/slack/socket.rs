@@ -126,7 +126,9 @@ impl Socket {
                 Received::Text { .. }
                 | Received::Question { .. }
                 | Received::Consent { .. }
-                | Received::Undelivered { .. } => None,
+                | Received::Command { .. }
+                | Received::Undelivered { .. }
+                | Received::UndeliveredReceipt { .. } => None,
             });
             envelopes.extend(ids.map(|id| (id, message.clone())));
             if !received.is_empty() {
