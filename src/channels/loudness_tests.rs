@@ -19,7 +19,7 @@ fn loudness(channel: Channel, message: &Message) -> Option<Vec<Value>> {
             (json!(pushover::tests::sent(message)), &["priority", "retry", "expire", "sound"])
         }
         Channel::Gateway | Channel::Sms | Channel::Phone | Channel::Push => {
-            let request = Request { message, channel, to: "ann", callback_url: "" };
+            let request = Request { message, id: "", channel, to: "ann", callback_url: "", report_url: "" };
             (document(request, &Content::of(message)), &["urgency", "severity", "status"])
         }
         Channel::Email

@@ -20,7 +20,7 @@ use super::gateway::template::{Place, Template};
 use super::text::lines;
 
 /// Names that only gateways have.
-const OTHER_NAMES: [&str; 3] = ["secrets", "callback_url", "token"];
+const OTHER_NAMES: [&str; 4] = ["secrets", "callback_url", "report_url", "token"];
 /// A longer text fits no channel.
 const TEXT_CHARS_MAX: usize = 32 * 1024;
 
@@ -78,7 +78,8 @@ impl MessageTemplate {
 
     fn text(&self, message: &Message) -> Result<Arc<str>, String> {
         let content = Arc::new(Content::of(message));
-        let request = Request { message, channel: self.channel, to: &message.to.address, callback_url: "" };
+        let (id, to) = (&format!("pd-{}", message.id_text()), &message.to.address);
+        let request = Request { message, id, channel: self.channel, to, callback_url: "", report_url: "" };
         let document = fields::document(request, &content);
         let text = self.template.render(&fields::values(&document, &content, &BTreeMap::new()))?;
         match lines(&text).trim() {

@@ -1,15 +1,21 @@
 //! What gateways pass on at `/answers/gateway?name=NAME`: what people wrote back, and messages that did not arrive.
+//! Reports also come to `/answers/g?k=KEY`, for providers that take only a short address.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
+use hmac::{Hmac, KeyInit as _, Mac as _};
 use http::HeaderMap;
 use http::header::HeaderName;
 use minijinja::value::{Serde, Value};
 use pd_base::config::{Section, non_empty, path};
-use pd_domain::answer::Choice;
+use pd_base::time::Timestamp;
+use pd_domain::answer::{Words, own_words};
 use pd_domain::channel::Channel;
 use serde_json::{Value as Json, json};
+use sha2::Sha256;
 use subtle::ConstantTimeEq as _;
 use url::{Url, form_urlencoded};
 
@@ -21,6 +27,12 @@ const REQUEST_NAMES: [&str; 4] = ["query", "form", "json", "headers"];
 /// The query value that has the secret, unless the configuration names another or a header.
 const DEFAULT_SECRET_NAME: &str = "secret";
 
+/// The last part of the short address.
+const REPORTS_NAME: &str = "g";
+const REPORT_KEY_BYTES: usize = 12;
+/// A larger number of seconds is thousands of years ahead, so it counts milliseconds.
+const UNIX_SECONDS_MAX: i64 = 100_000_000_000;
+
 /// `[deliver.gateway.NAME.answers]`
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Settings {
@@ -30,6 +42,9 @@ pub(super) struct Settings {
     from: Option<Template>,
     text: Option<Template>,
     id: Option<Template>,
+    written_at: Option<Template>,
+    /// The receipt of the message that it replies to.
+    reply_to: Option<Template>,
     /// That of the message.
     token: Option<Template>,
     /// Whether the request reports that the message did not arrive.
@@ -65,6 +80,7 @@ impl Settings {
         let mut template =
             |key| section.text(key, |text| Template::new(text.trim(), Place::Text, &REQUEST_NAMES));
         let (from, text, id) = (template("from"), template("text"), template("id"));
+        let (written_at, reply_to) = (template("written_at"), template("reply_to"));
         let (token, receipt, reason) = (template("token"), template("receipt"), template("reason"));
         let undelivered = section.text("undelivered", |text| Condition::new(text, &REQUEST_NAMES));
         let reply = section.text("reply", |text| Template::new(text, Place::Text, &["text"]));
@@ -77,11 +93,33 @@ impl Settings {
                 section.report_key(key, format!("`{key}` needs `{needs}`"), hint);
             }
         }
+        for key in ["written_at", "reply_to"] {
+            if section.has(key) && !section.has("from") {
+                section.report_key(
+                    key,
+                    format!("`{key}` needs `from`"),
+                    "expected where the request has its sender",
+                );
+            }
+        }
         section.finish();
         let query = query.unwrap_or_else(|| DEFAULT_SECRET_NAME.to_owned());
         let proof = header.map_or(Proof::Query(query), Proof::Header);
         let secret_file = secret_file?;
-        Some(Self { secret_file, proof, from, text, id, token, undelivered, receipt, reason, reply })
+        Some(Self {
+            secret_file,
+            proof,
+            from,
+            text,
+            id,
+            written_at,
+            reply_to,
+            token,
+            undelivered,
+            receipt,
+            reason,
+            reply,
+        })
     }
 
     /// The name of the query value that has the secret, if one has.
@@ -98,7 +136,8 @@ pub(super) struct Source {
     pub(super) settings: Settings,
     /// Never logged.
     pub(super) secret: String,
-    pub(super) channel: Channel,
+    /// Those that it sends by. Texts come by the first.
+    pub(super) channels: Vec<Channel>,
 }
 
 /// The answers of all gateways, by name.
@@ -142,43 +181,106 @@ impl Callbacks for Answers {
     }
 }
 
+/// The short address of all gateways. Its key names the gateway, and permits only reports.
+pub(super) struct Reports(pub(super) Arc<Answers>);
+
+impl Callbacks for Reports {
+    fn name(&self) -> &'static str {
+        REPORTS_NAME
+    }
+
+    fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError> {
+        let (Self(answers), query) = (self, query(callback.url));
+        let given = query.get("k").ok_or(CallbackError::Forged)?.as_bytes();
+        let has_key = |(name, source): &(&String, &Source)| {
+            bool::from(given.ct_eq(report_key(name, &source.secret).as_bytes()))
+        };
+        let (_, source) = answers.0.iter().find(has_key).ok_or(CallbackError::Forged)?;
+        source.report(&request(&query, callback)).map(Vec::from_iter)
+    }
+
+    fn respond(&self, _: &Callback<'_>, _: &[String]) -> CallbackResponse {
+        CallbackResponse::default()
+    }
+}
+
+/// Its length depends neither on the message nor on the gateway.
+pub(super) fn report_url(public_url: &str, gateway: &str, secret: &str) -> String {
+    format!("{public_url}/answers/{REPORTS_NAME}?k={}", report_key(gateway, secret))
+}
+
+pub(super) fn report_key(gateway: &str, secret: &str) -> String {
+    let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of every length");
+    mac.update(gateway.as_bytes());
+    HEXLOWER.encode(&mac.finalize().into_bytes()[..REPORT_KEY_BYTES])
+}
+
 impl Source {
     /// `None`: the request says nothing of interest, such as that a message has arrived.
     fn read(&self, gateway: &str, request: &Value) -> Result<Option<Received>, CallbackError> {
-        let found = |template: &Option<Template>| {
-            let text = template.as_ref().map(|template| template.render(request)).transpose();
-            text.map(|text| text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty()))
-                .map_err(CallbackError::Invalid)
-        };
-        let Settings { from, text, id, token, undelivered, receipt, reason, .. } = &self.settings;
-        let missing = |what: &str| CallbackError::Invalid(format!("the request has no {what}"));
-        // `callback_url` has it.
-        let token = if token.is_some() { found(token)? } else { query_token(request) };
-        if undelivered.as_ref().is_some_and(|condition| condition.holds(request)) {
-            return Ok(Some(Received::Undelivered {
-                token: token.ok_or_else(|| missing("token of the message"))?,
-                receipt: found(receipt)?.ok_or_else(|| missing("receipt"))?,
-                reason: found(reason)?.unwrap_or_else(|| "reported by the gateway".to_owned()),
-            }));
+        if let Some(report) = self.report(request)? {
+            return Ok(Some(report));
         }
-        let Some(text) = found(text)? else { return Ok(None) };
-        let id = format!("{gateway}:{}", found(id)?.ok_or_else(|| missing("id"))?);
-        if let Some(from) = found(from)? {
-            let from = if self.channel == Channel::Gateway { format!("{gateway}:{from}") } else { from };
-            return Ok(Some(Received::Text {
-                id,
-                channel: self.channel,
-                from,
-                text,
-                written_at: None,
-                reply_to: None,
-            }));
+        let Settings { from, text, id, written_at, reply_to, .. } = &self.settings;
+        let Some(text) = found(text, request)? else { return Ok(None) };
+        let id = format!("{gateway}:{}", found(id, request)?.ok_or_else(|| missing("id"))?);
+        if let Some(from) = found(from, request)? {
+            let channel = self.channels.first().copied().unwrap_or(Channel::Gateway);
+            let from = if channel == Channel::Gateway { format!("{gateway}:{from}") } else { from };
+            let written_at = found(written_at, request)?.map(|text| time(&text)).transpose()?;
+            let reply_to = found(reply_to, request)?;
+            return Ok(Some(Received::Text { id, channel, from, text, written_at, reply_to }));
         }
-        let token = token.ok_or_else(|| missing("sender"))?;
-        // Such as a key that somebody pressed.
-        let choice = Choice::parse(&text).ok_or_else(|| missing("answer that is known"))?;
-        Ok(Some(Received::Choice { id, token, choice }))
+        let token = self.token(request)?.ok_or_else(|| missing("sender"))?;
+        // A key that means nothing must not become a note.
+        Words::parse(&own_words(&text)).ok_or_else(|| missing("answer that is known"))?;
+        Ok(Some(Received::Command { id, token, text }))
     }
+
+    fn report(&self, request: &Value) -> Result<Option<Received>, CallbackError> {
+        let Settings { undelivered, receipt, reason, .. } = &self.settings;
+        if !undelivered.as_ref().is_some_and(|condition| condition.holds(request)) {
+            return Ok(None);
+        }
+        let receipt = found(receipt, request)?.ok_or_else(|| missing("receipt"))?;
+        let reason = found(reason, request)?.unwrap_or_else(|| "reported by the gateway".to_owned());
+        Ok(Some(match self.token(request)? {
+            Some(token) => Received::Undelivered { token, receipt, reason },
+            None => Received::UndeliveredReceipt { channels: self.channels.clone(), receipt, reason },
+        }))
+    }
+
+    fn token(&self, request: &Value) -> Result<Option<String>, CallbackError> {
+        match &self.settings.token {
+            template @ Some(_) => found(template, request),
+            // `callback_url` has it.
+            None => Ok(query_token(request)),
+        }
+    }
+}
+
+/// `None`: there is no template, or it gives nothing.
+fn found(template: &Option<Template>, request: &Value) -> Result<Option<String>, CallbackError> {
+    let text = template.as_ref().map(|template| template.render(request)).transpose();
+    let text = text.map_err(CallbackError::Invalid)?;
+    Ok(text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty()))
+}
+
+fn missing(what: &str) -> CallbackError {
+    CallbackError::Invalid(format!("the request has no {what}"))
+}
+
+/// Reads Unix time, ISO 8601, or the time of a mail. To take another text for now could close an incident that its writer
+/// has not seen.
+fn time(text: &str) -> Result<Timestamp, CallbackError> {
+    let unix =
+        text.split('.').next().and_then(|whole| whole.parse::<i64>().ok()).filter(|number| *number > 0);
+    let unix = unix
+        .map(|number| Timestamp::from_millis(if number < UNIX_SECONDS_MAX { number * 1000 } else { number }));
+    let time = unix.or_else(|| Timestamp::parse(text)).or_else(|| Timestamp::parse_rfc2822(text));
+    time.ok_or_else(|| {
+        CallbackError::Invalid("`written_at` gives no time: expected ISO 8601 or Unix time".to_owned())
+    })
 }
 
 fn query_token(request: &Value) -> Option<String> {
@@ -217,7 +319,7 @@ mod tests {
 
     fn answers(text: &str, channel: Channel) -> Answers {
         let read = Reader::new("", text).read(|top| Settings::read(&mut top.section("answers")).unwrap());
-        let source = Source { settings: read.unwrap(), secret: "s3cret".to_owned(), channel };
+        let source = Source { settings: read.unwrap(), secret: "s3cret".to_owned(), channels: vec![channel] };
         Answers([("elks".to_owned(), source)].into())
     }
 
@@ -266,6 +368,55 @@ mod tests {
     }
 
     #[test]
+    fn a_text_says_when_it_was_written_and_what_it_replies_to() {
+        let elks = answers(
+            &format!("{FORM}written_at = '{{{{ form.at }}}}'\nreply_to = '{{{{ form.re }}}}'"),
+            Channel::Sms,
+        );
+        let text = |at: &str| {
+            read(&elks, "?name=elks&secret=s3cret", &format!("id=1&from=1&message=6&re=m7&at={at}"))
+        };
+        let seven = Timestamp::parse("2026-01-05T07:00:00Z");
+        for (at, expected) in [
+            ("1767596400", seven),
+            ("1767596400.25", seven),
+            ("1767596400000", seven),
+            ("2026-01-05+07:00:00", seven),
+            ("2026-01-05T07:00:00.000000", seven),
+            ("2026-01-05T08:00:00%2B01:00", seven),
+            ("Mon,+05+Jan+2026+07:00:00+GMT", seven),
+            ("", None),
+        ] {
+            let Received::Text { written_at, reply_to, .. } = text(at).unwrap().remove(0) else {
+                panic!("{at}")
+            };
+            assert_eq!((written_at, reply_to.as_deref()), (expected, Some("m7")), "{at}");
+        }
+        assert!(matches!(text("yesterday"), Err(CallbackError::Invalid(_))));
+    }
+
+    #[test]
+    fn the_short_address_takes_only_reports_with_its_key() {
+        let reports = Reports(Arc::new(answers(FORM, Channel::Sms)));
+        let call = |url: &str, body: &str| {
+            reports.read(&Callback { url, headers: &HeaderMap::new(), body: body.as_bytes() })
+        };
+        let url = report_url("https://x", "elks", "s3cret");
+        let report = Received::UndeliveredReceipt {
+            channels: vec![Channel::Sms],
+            receipt: "s2".to_owned(),
+            reason: "reported by the gateway".to_owned(),
+        };
+        assert_eq!(call(&url, "id=s2&status=failed"), Ok(vec![report]));
+        assert_eq!(call(&url, "id=s1&from=%2B4670&message=ack"), Ok(Vec::new()));
+        for url in
+            [&report_url("https://x", "other", "s3cret"), "https://x/answers/g?k=", "https://x/answers/g"]
+        {
+            assert_eq!(call(url, "id=s2&status=failed"), Err(CallbackError::Forged), "{url}");
+        }
+    }
+
+    #[test]
     fn a_gateway_has_to_prove_itself() {
         let elks = answers(FORM, Channel::Sms);
         for url in
@@ -288,9 +439,12 @@ mod tests {
         let text = "[answers]\nsecret_file = \"/x\"\ntext = \"{{ json.key }}\"\nid = \"{{ json.id }}\"\n";
         let keys = answers(text, Channel::Phone);
         let url = "?name=elks&secret=s3cret&token=t1";
-        let choice =
-            Received::Choice { id: "elks:5".to_owned(), token: "t1".to_owned(), choice: Choice::Acknowledge };
-        assert_eq!(read(&keys, url, r#"{"key": "4", "id": 5}"#), Ok(vec![choice]));
+        for text in ["4", "ack #7, on my way"] {
+            let command =
+                Received::Command { id: "elks:5".to_owned(), token: "t1".to_owned(), text: text.to_owned() };
+            assert_eq!(read(&keys, url, &json!({"key": text, "id": 5}).to_string()), Ok(vec![command]));
+        }
+        assert_eq!(read(&keys, url, r#"{"key": "5", "id": 5}"#), Err(missing("answer that is known")));
         let own = answers(&format!("{text}from = \"{{{{ json.user }}}}\""), Channel::Gateway);
         let received = read(&own, url, r#"{"key": "ok", "id": 5, "user": "ann"}"#).unwrap();
         assert!(matches!(&received[0], Received::Text { from, .. } if from == "elks:ann"), "{received:?}");

@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use minijinja::value::{Serde, Value};
+use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
 use pd_pipeline::notify::transport::Message;
 use serde_json::{Value as Json, json};
+use sha2::{Digest as _, Sha256};
 use url::Url;
 
 use crate::content::{Content, IncidentContent};
@@ -25,23 +28,26 @@ const SAMPLE: &str = "Disk \"C:\\\" is <full> & 'hot'\nhttps://pd.example.com/a/
 #[derive(Clone, Copy)]
 pub(crate) struct Request<'a> {
     pub(crate) message: &'a Message,
+    pub(crate) id: &'a str,
     pub(crate) channel: Channel,
     /// The recipient's address at the gateway.
     pub(crate) to: &'a str,
     /// The address for reports and answers.
     pub(crate) callback_url: &'a str,
+    /// A short address, only for reports.
+    pub(crate) report_url: &'a str,
 }
 
 /// The message as JSON, without its texts.
 pub(crate) fn document(request: Request<'_>, content: &Content) -> Json {
-    let Request { message, channel, to, callback_url } = request;
+    let Request { message, id, channel, to, callback_url, report_url } = request;
     let first = content.incidents.first();
     // Gateways choose how loud a message is by these, and a test is to be as loud as the most urgent page.
     let loudness = |of: &dyn Fn(&IncidentContent) -> &'static str, of_test| {
         first.map_or(if message.is_loud() { of_test } else { "" }, of)
     };
     json!({
-        "id": format!("pd-{}", message.id_text()),
+        "id": id,
         "channel": channel.name(),
         "to": to,
         "user": message.to.name,
@@ -52,9 +58,11 @@ pub(crate) fn document(request: Request<'_>, content: &Content) -> Json {
         "urgency": loudness(&|it| it.urgency, "high"),
         "severity": loudness(&|it| it.severity, "critical"),
         "status": loudness(&|it| it.status, "triggered"),
+        "loud": message.is_loud(),
         "may_repeat": message.may_repeat,
         "token": message.token.as_deref().unwrap_or_default(),
         "callback_url": callback_url,
+        "report_url": report_url,
         "incidents": content.incidents.iter().map(incident).collect::<Vec<_>>(),
     })
 }
@@ -96,6 +104,7 @@ pub(crate) fn names() -> Vec<&'static str> {
         "link",
         "user",
         "urgency",
+        "loud",
         "severity",
         "service",
         "number",
@@ -105,6 +114,7 @@ pub(crate) fn names() -> Vec<&'static str> {
         "channel",
         "token",
         "callback_url",
+        "report_url",
         "may_repeat",
     ];
     MORE_NAMES.into_iter().chain(own).collect()
@@ -127,6 +137,7 @@ pub(crate) fn sample(secrets: &BTreeMap<String, String>) -> Value {
     let mut document: BTreeMap<&str, Json> = names().into_iter().map(|name| (name, json!(SAMPLE))).collect();
     document.insert("number", json!(7));
     document.insert("may_repeat", json!(false));
+    document.insert("loud", json!(true));
     let texts = [
         "title", "service", "urgency", "severity", "status", "since", "place", "mark", "why", "link",
         "details",
@@ -156,6 +167,14 @@ fn with_texts(
     Value::from(Serde(&values))
 }
 
+/// The id of a message for providers, which drop a message whose id they know. Other installations count their messages
+/// alike, and so do two that were restored from one backup: they differ in when their processes `started_at`.
+pub(super) fn unique_id(message: &Message, started_at: Timestamp) -> String {
+    let origin =
+        Sha256::digest(format!("{} {} {}", message.public_url, message.to.recipient, started_at.as_millis()));
+    format!("pd-{}-{}", message.id_text(), HEXLOWER.encode(&origin[..6]))
+}
+
 /// The address at which this gateway can report on the message and pass on answers, with what proves both.
 pub(super) fn callback_url(message: &Message, gateway: &str, secret: Option<(&str, &str)>) -> Option<String> {
     let mut url = Url::parse(&format!("{}/answers/gateway", message.public_url)).ok()?;
@@ -180,8 +199,14 @@ mod tests {
     #[test]
     fn each_name_has_a_value() {
         let message = fixture::message();
-        let request =
-            Request { message: &message, channel: Channel::Sms, to: "+49170", callback_url: "https://x" };
+        let request = Request {
+            message: &message,
+            id: "",
+            channel: Channel::Sms,
+            to: "+49170",
+            callback_url: "",
+            report_url: "",
+        };
         let document = document(request, &Content::of(&message));
         let of_document = document.as_object().into_iter().flatten().map(|(name, _)| name.as_str());
         let mut found: Vec<&str> = of_document.chain(MORE_NAMES).collect();
@@ -189,6 +214,19 @@ mod tests {
         found.sort_unstable();
         named.sort_unstable();
         assert_eq!(found, named);
+    }
+
+    #[test]
+    fn no_other_installation_has_the_id_of_a_message() {
+        let (message, start) = (fixture::message(), Timestamp::EPOCH);
+        let id = unique_id(&message, start);
+        assert_eq!(
+            id,
+            unique_id(&Message { at: Timestamp::MAX, ..message.clone() }, start),
+            "a later attempt"
+        );
+        assert_ne!(id, unique_id(&message, Timestamp::from_millis(1)), "the same backup, restored again");
+        assert_ne!(id, unique_id(&Message { public_url: "https://other".into(), ..message }, start));
     }
 
     #[test]

@@ -24,13 +24,14 @@ use self::exec::Program;
 use self::fields::Request;
 use self::http::Http;
 pub(crate) use self::settings::Settings;
-use self::settings::Target;
 pub(super) use self::settings::read_all;
+use self::settings::{Readers, Target};
 use super::driver::{Addresses, Connection, Driver, Setup};
 use super::preview::Preview;
 use crate::Proxy;
 use pd_base::address::AddressError;
 use pd_base::clock::SharedClock;
+use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
@@ -38,6 +39,7 @@ use super::answers::Callbacks;
 use super::content::Content;
 use super::provider_client::read_secret;
 use super::providers::{Provider, Serves};
+use super::shared_room::read_only;
 
 const NAME_CHARS_MAX: usize = 32;
 const ADDRESS_CHARS_MAX: usize = 500;
@@ -109,15 +111,20 @@ impl Gateways {
         found
     }
 
-    /// `None`: no gateway passes on answers.
-    pub(super) fn callbacks(&self) -> Option<Arc<dyn Callbacks>> {
+    /// Empty: no gateway passes on answers.
+    pub(super) fn callbacks(&self) -> Vec<Arc<dyn Callbacks>> {
         let source = |gateway: &Arc<Gateway>| {
             let (settings, secret) = (gateway.settings.answers.clone()?, gateway.answers_secret.clone()?);
-            let channel = gateway.settings.channels.first().copied().unwrap_or(Channel::Gateway);
-            Some((gateway.settings.name.clone(), answers::Source { settings, secret, channel }))
+            let channels = gateway.settings.channels.clone();
+            let channels = if channels.is_empty() { vec![Channel::Gateway] } else { channels };
+            Some((gateway.settings.name.clone(), answers::Source { settings, secret, channels }))
         };
         let sources: BTreeMap<_, _> = self.0.iter().filter_map(source).collect();
-        (!sources.is_empty()).then(|| Arc::new(answers::Answers(sources)) as Arc<dyn Callbacks>)
+        if sources.is_empty() {
+            return Vec::new();
+        }
+        let answers = Arc::new(answers::Answers(sources));
+        vec![Arc::new(answers::Reports(Arc::clone(&answers))), answers]
     }
 }
 
@@ -130,6 +137,7 @@ struct Gateway {
     answers_secret: Option<String>,
     /// All secrets, as replies may quote them.
     hidden: Vec<String>,
+    started_at: Timestamp,
 }
 
 enum Sender {
@@ -142,6 +150,7 @@ impl Gateway {
         let secrets = settings.secret_files.iter().map(|(name, file)| Ok((name.clone(), read_secret(file)?)));
         let secrets = secrets.collect::<Result<BTreeMap<_, _>, String>>()?;
         let answers_secret = settings.answers.as_ref().map(|it| read_secret(&it.secret_file)).transpose()?;
+        let started_at = clock.now();
         let (timeout, clock) = (settings.timeout, Arc::clone(clock));
         let sender = match &settings.target {
             Target::Http(request) => {
@@ -153,10 +162,11 @@ impl Gateway {
             Sender::Http(http) => http.password().map(str::to_owned),
             Sender::Program(_) => None,
         };
-        let all = secrets.values().cloned().chain(answers_secret.clone()).chain(password);
+        let report_key = answers_secret.as_ref().map(|secret| answers::report_key(&settings.name, secret));
+        let all = secrets.values().cloned().chain(answers_secret.clone()).chain(report_key).chain(password);
         let long = all.filter(|secret| secret.chars().count() >= SECRET_CHARS_MIN);
         let hidden = long.flat_map(|secret| [template::url_encode(&secret), secret]).collect();
-        Ok(Self { settings: settings.clone(), sender, secrets, answers_secret, hidden })
+        Ok(Self { settings: settings.clone(), sender, secrets, answers_secret, hidden, started_at })
     }
 
     /// What the gateway said, without secrets and without the recipient's address.
@@ -169,14 +179,25 @@ impl Gateway {
     }
 
     async fn send(&self, message: &Message, channel: Channel) -> Outcome {
+        let message = &match self.settings.readers {
+            Readers::Recipient => message.clone(),
+            Readers::Room => read_only(message),
+        };
         let to = match channel {
             Channel::Gateway => message.to.address.split_once(':').map_or("", |(_, address)| address),
             _ => &message.to.address,
         };
         let answers = self.settings.answers.as_ref();
         let secret = answers.and_then(|answers| answers.secret_query()).zip(self.answers_secret.as_deref());
-        let callback_url = fields::callback_url(message, &self.settings.name, secret).unwrap_or_default();
-        let request = Request { message, channel, to, callback_url: &callback_url };
+        let name = &self.settings.name;
+        let report_url =
+            self.answers_secret.as_ref().map(|secret| answers::report_url(&message.public_url, name, secret));
+        let short_url = report_url.clone().filter(|_| self.settings.needs_short_callback());
+        let callback_url =
+            &short_url.or_else(|| fields::callback_url(message, name, secret)).unwrap_or_default();
+        let (id, report_url) =
+            (&fields::unique_id(message, self.started_at), &report_url.unwrap_or_default());
+        let request = Request { message, id, channel, to, callback_url, report_url };
         let content = Arc::new(Content::of(message));
         let document = fields::document(request, &content);
         let values = fields::values(&document, &content, &self.secrets);

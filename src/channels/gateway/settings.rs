@@ -16,6 +16,8 @@ use super::template::{Condition, Place, Template};
 use super::{answers, exec, fields, is_name};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The gateways of `docs/gateways/` that always post to a room. Copies of their files may lack `shared`.
+const ROOMS: [&str; 2] = ["discord", "google-chat"];
 /// Keys that only requests have.
 const REQUEST_KEYS: [&str; 10] = [
     "method",
@@ -36,6 +38,7 @@ pub(crate) struct Settings {
     pub(crate) name: String,
     /// The telephone channels that it serves; empty: it has contact methods of its own.
     pub(super) channels: Vec<Channel>,
+    pub(super) readers: Readers,
     /// For one message.
     pub(super) timeout: Duration,
     pub(super) secret_files: Vec<(String, PathBuf)>,
@@ -43,6 +46,14 @@ pub(crate) struct Settings {
     pub(super) answers: Option<answers::Settings>,
     /// The telephone numbers and mail addresses that its messages come from, for the contact card.
     pub(super) senders: Vec<String>,
+}
+
+/// Who can read a message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Readers {
+    Recipient,
+    /// Everybody in a room, each of whom could answer in the recipient's name.
+    Room,
 }
 
 #[derive(Clone, PartialEq, Debug)]
@@ -65,6 +76,11 @@ impl Settings {
         }
     }
 
+    /// Vonage refuses a long address for reports, and copies of its file may give it `callback_url`.
+    pub(super) fn needs_short_callback(&self) -> bool {
+        self.name == "vonage" && self.channels == [Channel::Sms]
+    }
+
     /// `None`: it has errors, which are reported.
     fn read(name: String, section: &mut Section<'_, '_>) -> Option<Self> {
         if !is_name(&name) || name == "twilio" {
@@ -72,6 +88,7 @@ impl Settings {
             section.report_key("", format!("`{name}` cannot be a gateway's name"), hint);
         }
         let channels = section.texts("channels", telephone);
+        let is_shared = section.boolean("shared").unwrap_or(ROOMS.contains(&name.as_str()));
         let timeout = section.text("timeout", timeout).unwrap_or(DEFAULT_TIMEOUT);
         let senders = section.texts("senders", non_empty).unwrap_or_default();
         let secret_files = section.entries("secret_files", |_, file| path(file));
@@ -96,6 +113,7 @@ impl Settings {
         Some(Self {
             name,
             channels: channels.unwrap_or_default(),
+            readers: if is_shared { Readers::Room } else { Readers::Recipient },
             timeout,
             secret_files,
             target: target?,

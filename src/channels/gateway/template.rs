@@ -223,6 +223,7 @@ fn xml_escape(text: &str) -> String {
 /// Escapes the `special` characters by a backslash, except in links, and mentions nobody.
 fn markdown(text: &str, special: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
+    let text: String = text.split_inclusive('\n').map(without_titled_links).collect();
     for word in text.split_inclusive(char::is_whitespace) {
         let is_url = word.starts_with("https://") || word.starts_with("http://");
         if is_url && !word.contains(['[', ']', '<', '>', '`', '|', '*', '\\']) {
@@ -243,6 +244,13 @@ fn markdown(text: &str, special: &str) -> String {
         }
     }
     escaped
+}
+
+/// No backslash keeps Rocket.Chat and Mattermost from reading `<url|text>` as a link, so its `<` is replaced.
+fn without_titled_links(line: &str) -> String {
+    let bar = line.rfind('>').and_then(|end| line[..end].rfind('|'));
+    let (links, rest) = line.split_at(bar.unwrap_or(0));
+    links.replace('<', "‹") + rest
 }
 
 struct Bounded(Vec<u8>);
@@ -302,6 +310,11 @@ mod tests {
             ("{{ list }} {{ list | json }}", Place::Json, r#"["é",1] ["é",1]"#),
             ("{{ x | truncate(3) | url }}", Place::Json, "a%20%E2%80%A6"),
             ("{{ '&' | xml }}", Place::Text, "&amp;"),
+            (
+                "{{ '<http://a|b> <c>\\n1 < 2 | 3' | markdown('*') }}",
+                Place::Text,
+                "‹http://a|b> <c>\n1 < 2 | 3",
+            ),
             ("{% for it in list %}{{ it }};{% endfor %}", Place::Url, "%C3%A9;1;"),
             (
                 "{{ md | markdown }}",

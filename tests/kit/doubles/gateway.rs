@@ -41,6 +41,8 @@ pub enum Failure {
     AcceptedAndReset,
     /// No answer.
     Hang,
+    /// Something else answers with a page and the status 200, such as a proxy that wants a login.
+    WebPage,
 }
 
 struct Reply {
@@ -125,6 +127,9 @@ async fn serve(stream: TcpStream, provider: Provider, record: &Shared<Record>) -
             (Ok((reply, _)), None) => reply,
             (Ok(_), Some(Failure::Later)) => provider.later(),
             (Ok(_), Some(Failure::AcceptedAndReset)) => return stream.get_mut().set_zero_linger(),
+            (Ok(_), Some(Failure::WebPage)) => {
+                Reply { status: 200, retry_after: None, body: "<html>".to_owned() }
+            }
             (Ok(_), Some(Failure::Hang)) => std::future::pending().await,
         };
         let after = reply.retry_after.map(|after| format!("Retry-After: {after}\r\n")).unwrap_or_default();
@@ -163,7 +168,14 @@ impl Provider {
                 json!({"errcode": "M_LIMIT_EXCEEDED", "error": "Too Many Requests", "retry_after_ms": 7000}),
             ),
             Self::GoogleChat => limited(json!({"error": {"code": 429, "status": "RESOURCE_EXHAUSTED"}})),
-            Self::Vonage => vonage_status("1", "Throughput Rate Exceeded"),
+            // Only the second part of the text is too much.
+            Self::Vonage => {
+                let parts = [
+                    json!({"status": "0", "message-id": "0C01"}),
+                    json!({"status": "1", "error-text": "Throttled"}),
+                ];
+                Reply::json(200, &json!({"message-count": "2", "messages": parts}))
+            }
             _ => limited(Value::Null),
         }
     }
@@ -235,22 +247,24 @@ fn matrix(request: &Request) -> Answer {
     let known = room == "%21room%3Aexample.org" && !transaction.is_empty() && request.method == "PUT";
     require(known, 403, json!({"errcode": "M_FORBIDDEN", "error": "User not in room"}))?;
     let body = json_of(request)?;
-    let valid = has_fields(&body, &["msgtype", "body"]) && body["msgtype"] == "m.text";
+    let valid = has_fields(&body, &["msgtype", "body", "m.mentions"])
+        && body["msgtype"] == "m.text"
+        && request.body.len() <= 65_536;
     require(valid, 400, json!({"errcode": "M_BAD_JSON", "error": "Invalid event"}))?;
     Ok((Reply::json(200, &json!({"event_id": "$event"})), text(&body, "/body").to_owned()))
 }
 
 fn mattermost(request: &Request) -> Answer {
     let error =
-        |id: &str, status: u16| json!({"id": id, "message": "", "request_id": "r", "status_code": status});
+        || json!({"id": "web.incoming_webhook.general.app_error", "request_id": "r", "status_code": 400});
     let route = request.path == format!("/hooks/{SECRET}") && request.method == "POST";
-    require(route, 400, error("web.incoming_webhook.invalid.app_error", 400))?;
+    require(route, 400, error())?;
     let body = json_of(request)?;
     let known = text(&body, "/channel") == "@ann";
-    require(known, 400, error("web.incoming_webhook.user.app_error", 400))?;
+    require(known, 400, error())?;
     let said = text(&body, "/text");
     let valid = has_fields(&body, &["channel", "text"]) && (1..=16383).contains(&said.chars().count());
-    require(valid, 400, error("web.incoming_webhook.text.app_error", 400))?;
+    require(valid, 400, error())?;
     Ok((Reply { status: 200, retry_after: None, body: "ok".to_owned() }, said.to_owned()))
 }
 
@@ -261,7 +275,8 @@ fn rocket_chat(request: &Request) -> Answer {
     let body = json_of(request)?;
     require(text(&body, "/channel") == "@ann", 400, failure("invalid-channel"))?;
     let said = text(&body, "/text");
-    let valid = has_fields(&body, &["channel", "text"]) && (1..=5000).contains(&said.chars().count());
+    let valid =
+        has_fields(&body, &["channel", "text", "parseUrls"]) && (1..=5000).contains(&said.chars().count());
     require(valid, 400, failure("error-message-size-exceeded"))?;
     Ok((Reply::json(200, &json!({"success": true})), said.to_owned()))
 }
@@ -305,15 +320,15 @@ fn vonage(request: &Request) -> Answer {
         return Err(vonage_status("4", "Bad Credentials"));
     }
     if field("to") == UNKNOWN_NUMBER.trim_start_matches('+') {
-        return Err(vonage_status("6", "Unroutable message - rejected"));
+        return Err(vonage_status("33", "Number De-activated"));
     }
     let digits = field("to").bytes().all(|byte| byte.is_ascii_digit()) && !field("to").is_empty();
-    let names: Vec<&str> = form.keys().map(String::as_str).collect();
-    if !digits || names != ["callback", "from", "text", "to", "type"] || field("type") != "unicode" {
+    let names: Vec<&str> = form.keys().map(String::as_str).filter(|name| *name != "callback").collect();
+    if !digits || names != ["from", "text", "to", "type"] || field("type") != "unicode" {
         return Err(vonage_status("3", "Invalid parameters"));
     }
-    if Url::parse(field("callback")).is_err() {
-        return Err(vonage_status("3", "Invalid callback"));
+    if form.get("callback").is_some_and(|url| url.len() > 100 || Url::parse(url).is_err()) {
+        return Err(vonage_status("23", "Invalid Callback Url"));
     }
     let message =
         json!({"to": field("to"), "message-id": "0C000000217B7F02", "status": "0", "network": "23410"});
@@ -332,7 +347,9 @@ fn sinch(request: &Request) -> Answer {
     let valid = has_fields(&body, &["from", "to", "body", "delivery_report", "callback_url"])
         && body["delivery_report"] == "per_recipient_final"
         && Url::parse(text(&body, "/callback_url")).is_ok()
-        && text(&body, "/body").chars().count() <= 2000;
+        && text(&body, "/body").chars().count() <= 2000
+        // The real one accepts a parameter without a value, and fails the message later.
+        && !text(&body, "/body").contains("${");
     require(valid, 400, json!({"code": "syntax_constraint_violation", "text": ""}))?;
     Ok((Reply::json(201, &json!({"id": "01FC66621XXXXX119Z8PMV1QPQ"})), text(&body, "/body").to_owned()))
 }

@@ -1,20 +1,22 @@
-//! Gateways: the example files against the APIs that they are for, programs, and a page that is answered through one.
+//! Gateways: the example files against the APIs that they are for.
 #![expect(clippy::unwrap_used, reason = "a test")]
+
+mod answers;
+mod programs;
 
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
+use pd_channels::answers::{Callback, Received};
 use pd_domain::channel::Channel;
 use pd_pipeline::notify::transport::{Message, MessageKind, Outcome};
-use serde_json::{Value, json};
-use url::form_urlencoded;
 
 use super::outcome_text;
-use super::paging::{SOON, outcomes, page_by, status, transports};
+use super::paging::transports;
 use pd_kit::doubles::gateway::{Failure, Provider, SECRET, Server, UNKNOWN, UNKNOWN_NUMBER};
-use pd_kit::rig::http::Connection;
-use pd_kit::rig::{Rig, poll};
 use pd_pipeline::notify::fixture;
 
 const NUMBER: &str = "+447700900123";
@@ -27,7 +29,7 @@ struct Example {
     host: &'static str,
     secret: &'static str,
     to: &'static str,
-    /// An address that the provider refuses.
+    /// An address that the provider refuses in a way of its own.
     unknown: Option<&'static str>,
     receipt: &'static str,
 }
@@ -57,7 +59,7 @@ const EXAMPLES: [Example; 9] = [
         host: "https://mattermost.example.com",
         secret: "SECRET",
         to: "ann",
-        unknown: Some(UNKNOWN),
+        unknown: None,
         receipt: "200 OK",
     },
     Example {
@@ -102,7 +104,7 @@ const EXAMPLES: [Example; 9] = [
         host: "https://eu.sms.api.sinch.com",
         secret: "SECRET",
         to: NUMBER,
-        unknown: Some(UNKNOWN_NUMBER),
+        unknown: None,
         receipt: "01FC66621XXXXX119Z8PMV1QPQ",
     },
     Example {
@@ -143,7 +145,7 @@ impl Example {
 
 /// Has everything that a careless template would stumble over.
 fn message(address: &str) -> Message {
-    let title = "disk \"C:\\\" is <full> & *hot* @all [x](http://evil.example.com)";
+    let title = "disk \"C:\\\" is <full> & *hot* @all @room [x](http://e.example) <http://e.example|x> ${x}";
     Message { kind: MessageKind::Incidents(vec![fixture::about(7, title)]), ..fixture::message_to(address) }
 }
 
@@ -165,10 +167,15 @@ async fn each_example_speaks_the_language_of_its_provider() {
         let (word, said, _) = send(example.to).await;
         assert_eq!((word, said.as_str()), ("sent", example.receipt), "{name}: {:?}", server.requests());
         let text = server.accepted().remove(0);
-        for part in ["#7", "full", "& ", "https://pd.example.com/a/tokenofone"] {
+        let is_room = ["discord", "google-chat", "matrix"].contains(&name);
+        let link = if is_room { "https://pd.example.com/i/7" } else { "https://pd.example.com/a/tokenofone" };
+        let request = String::from_utf8_lossy(&server.requests()[0].body).into_owned();
+        assert!(!(is_room && request.contains("tokenof")), "{name}: {request}");
+        assert!(name != "matrix" || !text.contains("@room"), "{text}");
+        for part in ["#7", "full", "& ", link] {
             assert!(text.contains(part), "{name}: no {part:?} in {text}");
         }
-        let mentions_all = text.contains("@all") || text.contains("](http");
+        let mentions_all = text.contains("@all") || text.contains("](http") || text.contains("<http");
         let formats = !example.to.starts_with('+') && !["matrix", "gotify", "google-chat"].contains(&name);
         assert!(!(formats && mentions_all), "{name}: {text}");
 
@@ -192,6 +199,132 @@ async fn each_example_speaks_the_language_of_its_provider() {
         assert_eq!((word, server.requests().len() - before), expected, "{name}: {said}");
         let people_got = if name == "matrix" { 1 } else { 2 };
         assert_eq!(server.accepted().len(), people_got, "{name}: the message has the same id");
+
+        (0..3).for_each(|_| server.fail_once(Failure::WebPage));
+        let (word, said, _) = send(example.to).await;
+        assert_eq!(word, "unknown", "{name}: {said}");
+    }
+}
+
+fn example(name: &str) -> &'static Example {
+    EXAMPLES.iter().find(|example| example.name == name).unwrap()
+}
+
+/// The request with which an example, after these replacements in its file, sends the message.
+async fn sent_by(name: &str, changes: &[(&str, &str)], mut message: Message) -> String {
+    let (example, folder) = (example(name), tempfile::tempdir().unwrap());
+    let server = Server::start(example.provider);
+    let config =
+        example.config(&server.url(), folder.path()).replacen("\nurl = ", "\ntimeout = \"20s\"\nurl = ", 1);
+    let config = changes.iter().fold(config, |config, (old, new)| {
+        assert!(config.contains(old), "{name}: no {old}");
+        config.replace(old, new)
+    });
+    let (channel, address) = example.address(example.to);
+    message.to.address = address;
+    let (word, said) = outcome_text(&transports(&config).by_channel[&channel].send(&message).await);
+    assert_eq!(word, "sent", "{name}: {said}");
+    String::from_utf8(server.requests().remove(0).body).unwrap()
+}
+
+#[tokio::test]
+async fn the_longest_messages_fit_with_their_link() {
+    for example in EXAMPLES {
+        for sign in ["]", "\"", "*", "<", "🔥"] {
+            let mut about = fixture::about(7, &sign.repeat(250));
+            Arc::make_mut(&mut about.incident).details =
+                Some(format!("{}\n", sign.repeat(80)).repeat(300).into());
+            let request = sent_by(example.name, &[], fixture::message_about(vec![about])).await;
+            assert!(
+                request.contains("tokenofone") || request.contains("/i/7?key=abc&x=1"),
+                "{}: {sign}",
+                example.name
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_a_gateway_that_is_not_shared_has_what_answers() {
+    let tokens = ("{{ title", "{{ token }} {{ link }} {{ callback_url }} {{ incidents[0].link }} {{ title");
+    for message in [fixture::message(), fixture::test_message(Some("123456"))] {
+        for (name, changes, answers) in [
+            ("discord", &[tokens][..], false),
+            ("discord", &[("shared = true", "")], false),
+            ("google-chat", &[("shared = true", "")], false),
+            ("matrix", &[], false),
+            ("matrix", &[("shared = true", "shared = false")], true),
+        ] {
+            let request = sent_by(name, changes, message.clone()).await;
+            assert_eq!(request.contains("tokenof"), answers, "{name}: {request}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn vonage_gets_no_address_for_reports_that_it_refuses() {
+    let bundle = Message { token: Some("t".repeat(400)), ..fixture::message() };
+    let at = |chars: usize| Message {
+        public_url: format!("https://{}", "x".repeat(chars - 8)).into(),
+        ..bundle.clone()
+    };
+    assert!(sent_by("vonage", &[], at(63)).await.contains("&callback="));
+    assert!(!sent_by("vonage", &[], at(64)).await.contains("callback"));
+    let copied = [("{{ report_url }}", "{{ callback_url }}")];
+    assert!(sent_by("vonage", &copied, at(63)).await.contains("&callback="));
+}
+
+#[tokio::test]
+async fn a_test_is_as_loud_as_an_urgent_page() {
+    for changes in [&[][..], &[("if loud", "if urgency == \"high\"")]] {
+        for message in [fixture::message(), fixture::test_message(None)] {
+            let request = sent_by("gotify", changes, message).await;
+            assert!(request.contains("\"priority\": 8"), "{request}");
+        }
+    }
+}
+
+#[test]
+fn the_examples_read_what_their_providers_pass_on() {
+    let vonage = r#""msisdn": "447700900123", "messageId": "m1", "message-timestamp": "2026-01-05 07:00:00""#;
+    let sinch =
+        r#""from": "447700900123", "id": "m1", "received_at": "2026-01-05T07:00:00.000Z", "body": "6""#;
+    for (name, body, expected) in [
+        ("vonage", format!(r#"{{{vonage}, "text": "6"}}"#), "text"),
+        ("vonage", format!(r#"{{{vonage}, "text": "6", "concat-part": "1"}}"#), "text"),
+        ("vonage", format!(r#"{{{vonage}, "text": "6", "concat-part": "2"}}"#), "nothing"),
+        ("vonage", format!(r#"{{{vonage}, "status": "expired", "err-code": "5"}}"#), "report"),
+        ("vonage", format!(r#"{{{vonage}, "status": "buffered"}}"#), "nothing"),
+        ("sinch", format!(r#"{{{sinch}, "type": "mo_text"}}"#), "text"),
+        ("sinch", format!(r#"{{{sinch}, "type": "mo_binary"}}"#), "nothing"),
+        ("sinch", r#"{"batch_id": "m1", "status": "Failed"}"#.to_owned(), "report"),
+        ("sinch", r#"{"batch_id": "m1", "status": "FAILED"}"#.to_owned(), "report"),
+        ("sinch", r#"{"batch_id": "m1", "status": "Delivered"}"#.to_owned(), "nothing"),
+        (
+            "46elks",
+            "id=m1&from=%2B447700900123&message=6&created=2026-01-05T07%3A00%3A00.000000".to_owned(),
+            "text",
+        ),
+        ("46elks", "id=m1&status=failed".to_owned(), "report"),
+        ("46elks", "id=m1&status=sent".to_owned(), "nothing"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let transports = transports(&example(name).config("http://127.0.0.1:1", folder.path()));
+        let answers = transports.callbacks.iter().find(|callbacks| callbacks.name() == "gateway").unwrap();
+        let url = format!("https://pd.example.com/answers/gateway?name={name}&secret={SECRET}");
+        let received =
+            answers.read(&Callback { url: &url, headers: &Default::default(), body: body.as_bytes() });
+        let found = match received.as_deref() {
+            Ok([]) => "nothing",
+            Ok([Received::UndeliveredReceipt { receipt, .. }]) if receipt == "m1" => "report",
+            Ok([Received::Text { from, text, written_at, .. }])
+                if from == NUMBER && text == "6" && *written_at == Timestamp::parse("2026-01-05T07:00Z") =>
+            {
+                "text"
+            }
+            _ => "something else",
+        };
+        assert_eq!(found, expected, "{name}: {body}: {received:?}");
     }
 }
 
@@ -214,146 +347,4 @@ async fn a_gateway_that_cannot_be_used_says_what_to_change() {
         assert!(found.is_some(), "{address}: {statuses:?}");
     }
     drop(folder);
-}
-
-/// A script that gets the message, as a gateway.
-fn program(folder: &Path, script: &str, more: &str) -> String {
-    let file = folder.join("program.sh");
-    fs::write(&file, script).unwrap();
-    format!("[deliver.gateway.own]\nexec = [\"/bin/sh\", \"{}\", \"{{{{ to }}}}\"]\n{more}\n", file.display())
-}
-
-#[tokio::test]
-async fn a_program_gets_the_message_and_says_what_became_of_it() {
-    let folder = tempfile::tempdir().unwrap();
-    let out = folder.path().join("out");
-    let script = format!(
-        "cat > {out}; env >> {out}.env; echo \"id $1\"; echo noise; echo \"no $1\" >&2; exit ${{1#code-}}\n",
-        out = out.display()
-    );
-    let transports = transports(&program(folder.path(), &script, "timeout = \"20s\""));
-    let send = async |to: &str| {
-        let message = message(&format!("own:{to}"));
-        outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await)
-    };
-    for (code, expected) in
-        [(0, "sent"), (75, "retry"), (65, "permanent"), (67, "permanent"), (68, "permanent"), (1, "retry")]
-    {
-        let (word, said) = send(&format!("code-{code}")).await;
-        assert_eq!(word, expected, "{code}: {said}");
-        assert_eq!(said == "id code-0", code == 0, "{code}: {said}");
-    }
-    let got: Value = serde_json::from_slice(&fs::read(&out).unwrap()).unwrap();
-    assert_eq!((&got["to"], &got["number"], &got["urgency"]), (&json!("code-1"), &json!(7), &json!("high")));
-    assert_eq!(got["incidents"][0]["link"], "https://pd.example.com/a/tokenofone");
-    assert!(got["short"].as_str().unwrap().contains("C:\\"), "{got}");
-    let environment = fs::read_to_string(format!("{}.env", out.display())).unwrap();
-    let names = environment.lines().filter_map(|line| line.split_once('=')).map(|(name, _)| name);
-    let allowed = ["PATH", "LANG", "PWD", "OLDPWD", "SHLVL", "_"];
-    assert_eq!(names.filter(|name| !allowed.contains(name)).collect::<Vec<_>>(), Vec::<&str>::new());
-    // An address is no option.
-    let (word, said) = send("--help").await;
-    assert!(word == "retry" && said.contains("hyphen"), "{word} {said}");
-}
-
-#[tokio::test]
-async fn a_program_without_a_result_is_ended_with_all_that_it_started() {
-    let folder = tempfile::tempdir().unwrap();
-    let pids = folder.path().join("pids");
-    let script = format!("sleep 1000 & echo $! $$ > {}; wait\n", pids.display());
-    let transports = transports(&program(folder.path(), &script, "timeout = \"2s\"\nprocesses = 1"));
-    let message = message("own:x");
-    let (word, said) = outcome_text(&transports.by_channel[&Channel::Gateway].send(&message).await);
-    assert!(word == "unknown" && said.contains("after 2 s"), "{word} {said}");
-    for pid in fs::read_to_string(pids).unwrap().split_whitespace() {
-        // An ended process may wait for its parent.
-        let lives =
-            || fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "));
-        assert!(poll(SOON, || !lives()), "{pid} still runs");
-    }
-}
-
-/// The program of gammu, as its manual page describes it.
-#[tokio::test]
-async fn the_example_of_a_modem_queues_a_text_message() {
-    let folder = tempfile::tempdir().unwrap();
-    let script = folder.path().join("gammu-smsd-inject");
-    let check = format!(
-        "[ \"$1 $2 $3 $4 $5 $#\" = 'TEXT {NUMBER} -unicode -len 400 5' ] || {{ echo Failed to create message; exit 1; }}\n\
-         cat > {}/sent\necho Written message with ID 7\n",
-        folder.path().display()
-    );
-    fs::write(&script, check).unwrap();
-    let called = format!("\"/bin/sh\", \"{}\"", script.display());
-    let config = read_example("modem").replace("\"/usr/bin/gammu-smsd-inject\"", &called);
-    let transports = transports(&config);
-    let message = message(NUMBER);
-    let outcome = outcome_text(&transports.by_channel[&Channel::Sms].send(&message).await);
-    assert_eq!(outcome, ("sent", "Written message with ID 7".to_owned()));
-    let sent = fs::read_to_string(folder.path().join("sent")).unwrap();
-    assert!(sent.contains("#7") && sent.contains("https://pd.example.com/a/tokenofone"), "{sent}");
-}
-
-/// What the provider gets when it calls `url` with this form.
-fn call(rig: &Rig, url: &str, form: &[(&str, &str)]) -> (u16, String) {
-    let path = url.strip_prefix(&rig.url()).unwrap_or(url);
-    let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
-    let mut connection = Connection::open(&rig.context().address).unwrap();
-    let answer = connection.request("POST", path, "", Some(body.as_bytes())).unwrap();
-    (answer.status, answer.to_string())
-}
-
-#[test]
-fn a_page_by_a_gateway_goes_out_once_and_is_answered() {
-    let server = Server::start(Provider::Elks);
-    let mut rig = Rig::prepare("");
-    let elks = EXAMPLES.iter().find(|example| example.name == "46elks").unwrap();
-    let script = format!("cat > {}/page\necho done\n", rig.home().display());
-    let own = program(rig.home(), &script, "");
-    rig.configure(&format!("{}\n{own}", elks.config(&server.url(), rig.home())));
-    rig.set_env("PD_LOG", "trace");
-    rig.up();
-    rig.wait_until("answers can be stored", SOON, || {
-        rig.get("/status").json()["status"]["format"].as_u64().is_some_and(|format| format >= 4)
-    });
-
-    page_by(&rig, "sms_contact_method", "ann", "+46700000001", None);
-    assert_eq!(rig.trigger("first").status, 202);
-    rig.wait_until("it is sent", SOON, || {
-        outcomes(&rig, "sms", 1) == [("success".to_owned(), elks.receipt.to_owned())]
-    });
-    let answers = format!("/answers/gateway?name=46elks&secret={SECRET}");
-    let reply = [("id", "s1"), ("from", "+46700000001"), ("message", "4")];
-    assert_eq!(call(&rig, &answers.replace(SECRET, "guess"), &reply).0, 403);
-    assert_eq!(status(&rig, 1), "triggered");
-    for _ in 0..2 {
-        let (code, said) = call(&rig, &answers, &reply);
-        assert!(code == 200 && said.contains("acknowledged by you"), "{code} {said}");
-    }
-    assert_eq!(status(&rig, 1), "acknowledged");
-
-    // The gateway reports at the address in the request that a message has not arrived.
-    page_by(&rig, "sms_contact_method", "bob", "+46700000002", None);
-    assert_eq!(rig.trigger("second").status, 202);
-    rig.wait_until("it is sent", SOON, || !outcomes(&rig, "sms", 2).is_empty());
-    let request = server.requests().pop().unwrap();
-    let form: Vec<(String, String)> = form_urlencoded::parse(&request.body).into_owned().collect();
-    let report = form.into_iter().find(|(name, _)| name == "whendelivered").unwrap().1;
-    assert!(report.starts_with(&rig.url()), "{report}");
-    assert_eq!(call(&rig, &report, &[("id", elks.receipt), ("status", "failed")]).0, 200);
-    rig.wait_until("the report is recorded", SOON, || {
-        outcomes(&rig, "sms", 2).iter().any(|(status, _)| status == "undelivered")
-    });
-
-    page_by(&rig, "gateway_contact_method", "cid", "own:cids-pager", None);
-    assert_eq!(rig.trigger("third").status, 202);
-    rig.wait_until("it is sent", SOON, || {
-        outcomes(&rig, "gateway", 3) == [("success".to_owned(), "done".to_owned())]
-    });
-    let page: Value = serde_json::from_slice(&fs::read(rig.home().join("page")).unwrap()).unwrap();
-    assert_eq!((&page["to"], &page["number"]), (&json!("cids-pager"), &json!(3)));
-    let about_first = server.accepted().iter().filter(|text| text.contains("disk of first")).count();
-    assert_eq!(about_first, 1, "{:?}", server.accepted());
-    let log = rig.output();
-    assert_eq!(log.lines().find(|line| line.contains(SECRET)), None, "the secret is in the log");
 }

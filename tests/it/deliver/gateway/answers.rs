@@ -1,0 +1,102 @@
+//! Pages of the real program that are answered through a gateway.
+
+use std::fs;
+
+use pd_domain::format::CONVERSATIONS;
+use pd_kit::doubles::gateway::{Provider, SECRET, Server};
+use pd_kit::rig::Rig;
+use pd_kit::rig::http::Connection;
+use serde_json::{Value, json};
+use url::form_urlencoded;
+
+use super::super::paging::{SOON, outcomes, page_by, status};
+use super::example;
+use super::programs::program;
+
+/// What the provider gets when it calls `url` with this form.
+fn call(rig: &Rig, url: &str, form: &[(&str, &str)]) -> (u16, String) {
+    let path = url.strip_prefix(&rig.url()).unwrap_or(url);
+    let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+    let mut connection = Connection::open(&rig.context().address).unwrap();
+    let answer = connection.request("POST", path, "", Some(body.as_bytes())).unwrap();
+    (answer.status, answer.to_string())
+}
+
+#[test]
+fn a_page_by_a_gateway_goes_out_once_and_is_answered() {
+    let server = Server::start(Provider::Elks);
+    let mut rig = Rig::prepare("");
+    let elks = example("46elks");
+    let script = format!("cat > {}/page\necho done\n", rig.home().display());
+    let answers = format!(
+        "[deliver.gateway.own.answers]\nsecret_file = '{}/46elks-answers'\ntext = '{{{{ form.text }}}}'\nid = '{{{{ form.id }}}}'\n\
+         undelivered = 'form.failed'\nreceipt = '{{{{ form.failed }}}}'",
+        rig.home().display()
+    );
+    let own = program(rig.home(), &script, &answers);
+    rig.configure(&format!("{}\n{own}", elks.config(&server.url(), rig.home())));
+    rig.set_env("PD_LOG", "trace");
+    rig.up();
+    rig.wait_until("answers can be stored", SOON, || {
+        rig.get("/status").json()["status"]["format"]
+            .as_u64()
+            .is_some_and(|format| format >= CONVERSATIONS.into())
+    });
+
+    page_by(&rig, "sms_contact_method", "ann", "+46700000001", None);
+    assert_eq!(rig.trigger("first").status, 202);
+    rig.wait_until("it is sent", SOON, || {
+        outcomes(&rig, "sms", 1) == [("success".to_owned(), elks.receipt.to_owned())]
+    });
+    let answers = format!("/answers/gateway?name=46elks&secret={SECRET}");
+    let reply = [("id", "s1"), ("from", "+46700000001"), ("message", "4")];
+    assert_eq!(call(&rig, &answers.replace(SECRET, "guess"), &reply).0, 403);
+    let long = [("id", "s0"), ("from", "+46700000001"), ("message", &"#1 ".repeat(8000))];
+    let early =
+        [("id", "s2"), ("from", "+46700000001"), ("message", "6"), ("created", "2020-01-01T00:00:00")];
+    let (code, said) = call(&rig, &answers, &long);
+    assert!(code == 200 && said.contains("Nothing was done"), "{code} {said}");
+    assert_eq!(call(&rig, &answers, &early).0, 200);
+    assert_eq!(status(&rig, 1), "triggered");
+    for _ in 0..2 {
+        let (code, said) = call(&rig, &answers, &reply);
+        assert!(code == 200 && said.contains("acknowledged by you"), "{code} {said}");
+    }
+    assert_eq!(status(&rig, 1), "acknowledged");
+
+    // The gateway reports at the address in the request that a message has not arrived.
+    page_by(&rig, "sms_contact_method", "bob", "+46700000002", None);
+    assert_eq!(rig.trigger("second").status, 202);
+    rig.wait_until("it is sent", SOON, || !outcomes(&rig, "sms", 2).is_empty());
+    let request = server.requests().pop().unwrap();
+    let form: Vec<(String, String)> = form_urlencoded::parse(&request.body).into_owned().collect();
+    let report = form.into_iter().find(|(name, _)| name == "whendelivered").unwrap().1;
+    assert!(report.starts_with(&rig.url()), "{report}");
+    assert_eq!(call(&rig, &report, &[("id", "of a second part"), ("status", "failed")]).0, 200);
+    assert_eq!(outcomes(&rig, "sms", 2).len(), 1);
+    assert_eq!(call(&rig, &report, &[("id", elks.receipt), ("status", "failed")]).0, 200);
+    rig.wait_until("the report is recorded", SOON, || {
+        outcomes(&rig, "sms", 2).iter().any(|(status, _)| status == "undelivered")
+    });
+
+    page_by(&rig, "gateway_contact_method", "cid", "own:cids-pager", None);
+    assert_eq!(rig.trigger("third").status, 202);
+    rig.wait_until("it is sent", SOON, || {
+        outcomes(&rig, "gateway", 3) == [("success".to_owned(), "done".to_owned())]
+    });
+    let page: Value = serde_json::from_slice(&fs::read(rig.home().join("page")).unwrap()).unwrap();
+    assert_eq!((&page["to"], &page["number"]), (&json!("cids-pager"), &json!(3)));
+    // Its address names the message, so the request needs no sender.
+    let callback = page["callback_url"].as_str().unwrap();
+    assert_eq!(call(&rig, callback, &[("failed", "done")]).0, 200);
+    rig.wait_until("the report is recorded", SOON, || {
+        outcomes(&rig, "gateway", 3).iter().any(|(status, _)| status == "undelivered")
+    });
+    assert_eq!(call(&rig, callback, &[("id", "k1"), ("text", "ack, on my way")]).0, 200);
+    assert_eq!(status(&rig, 3), "acknowledged");
+    assert_eq!(rig.list("/incidents/3/notes", "notes")[0]["content"], "on my way");
+    let about_first = server.accepted().iter().filter(|text| text.contains("disk of first")).count();
+    assert_eq!(about_first, 1, "{:?}", server.accepted());
+    let log = rig.output();
+    assert_eq!(log.lines().find(|line| line.contains(SECRET)), None, "the secret is in the log");
+}
