@@ -5,6 +5,7 @@ import tempfile
 
 import chats
 import clients
+import gateways
 import ntfy
 import senders
 import twilio_sdk
@@ -16,6 +17,8 @@ RUNS = {
     "zabbix": senders.zabbix,
     "slack-sdk": chats.slack,
     "ntfy": ntfy.run,
+    "synapse": gateways.synapse,
+    "vonage": gateways.vonage,
     "pagerduty": clients.python_pagerduty,
     "go-pagerduty": lambda rig: rig.program(f"{clients.GO} pagerduty"),
     "twilio": twilio_sdk.judge,
