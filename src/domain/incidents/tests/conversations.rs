@@ -176,6 +176,15 @@ impl Story {
                 self.token =
                     Some(AnswerGrant::new(&self.world.state, method, vec![number()], self.world.now));
             }
+            // The message with this number was about the incident with the same.
+            "undelivered" => {
+                let user = self.world.user("ann");
+                let contact_method = self.world.state.users[&user].contact_methods[0].id;
+                let (incidents, receipt, reason) = (vec![number()], rest.into(), "no".into());
+                let report =
+                    Operation::ReportUndelivered { incidents, user, contact_method, receipt, reason };
+                self.world.submit(None, report);
+            }
             "mail" => self.write(Writer::Token(self.token.clone().unwrap()), rest),
             "again" => self.unread = self.answers.clone(),
             "poll" => {}
@@ -266,6 +275,7 @@ fn an_answer_is_about_what_was_sent_before_it_was_written() {
         // It is planned, and waits in a bundle.
         ("trigger a; wait 5; trigger b; wait 5; ann: 6", "[Resolved] [#1] = rt"),
         ("refused; page a; ann: 4", "NothingSent = t"),
+        ("page a; page b; undelivered 2; ann: ack all", "[Acknowledged] [#1] = at"),
         ("page a; cid: ack 1", "NothingSent = t"),
     ]);
 }
