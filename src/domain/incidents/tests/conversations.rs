@@ -379,7 +379,7 @@ fn messages_from_before_the_switch_of_the_format_can_be_answered() {
 fn tests_mails_and_shared_telephones() {
     check(&[
         ("test; wait 5; ann: 4", "tested = "),
-        ("page a; test; wait 5; ann: 4; ann: 4", "[Acknowledged] [#1]; tested = a"),
+        ("page a; test; wait 5; ann: 4; ann: 4", "tested; [Acknowledged] [#1] = a"),
         ("page a; token 1; mail I am on it", "[Noted] [#1] = t"),
         ("page a; token 1; mail ack - on it", "[Acknowledged, Noted] [#1] = a"),
     ]);
