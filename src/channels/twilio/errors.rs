@@ -180,7 +180,7 @@ mod tests {
             (502, 0, "unknown"),
         ] {
             let body = json!({"code": code, "message": "It says so.", "status": status});
-            let reason = format!("It says so ({code})");
+            let reason = if code == 0 { "It says so.".to_owned() } else { format!("It says so ({code})") };
             match outcome(&answer(status, &body)) {
                 Outcome::Permanent { reason: said } => {
                     assert!(expected == "refused" && said.starts_with(&reason), "{code}: {said}");

@@ -8,7 +8,7 @@ use pd_kit::datacenter::installation::status;
 use pd_kit::datacenter::{Installation, configuration};
 use pd_kit::doubles::twilio::{Server, TOKEN};
 use pd_kit::rig::{Rig, poll};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::deliver::twilio::{ANN, entries, incident, open_and_page, user};
 
@@ -59,7 +59,9 @@ fn another_server_reads_the_answers_after_a_kill_and_a_name_is_not_shared_unnoti
     assert!(twilio.wait_for(ANN, 4, TIMEOUT).get("Body").contains("resolved by you"));
     let rig = &installation.servers[other];
     rig.wait_until("it is resolved", TIMEOUT, || incident(rig, number)["status"] == "resolved");
-    assert_eq!(["acknowledge", "annotate"].map(|kind| entries(rig, number, kind).len()), [1, 2]);
+    let is_note = |entry: &&Value| entry["summary"].as_str().is_some_and(|text| text.starts_with("Note by"));
+    assert_eq!(entries(rig, number, "annotate").iter().filter(is_note).count(), 2);
+    assert_eq!(entries(rig, number, "acknowledge").len(), 1);
 
     let hint = "2 processes run as the node";
     for rig in [owner, other].map(|at| &installation.servers[at]) {

@@ -96,8 +96,8 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
 #[test]
 fn links_from_before_a_restore_do_not_reach_the_incident_that_has_their_number_now() {
     let mut world = Fixture::prepare("");
-    world.rig.keep_address();
     world.rig.up();
+    world.rig.keep_address();
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
     world.set_levels(&[(&ann, 60.0)]);
     world.rig.wait_until("the format", SOON, || world.rig.pd(&["store", "upgrade"]).status.success());

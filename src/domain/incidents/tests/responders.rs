@@ -133,7 +133,7 @@ fn a_limited_token_changes_only_its_own_notes() {
         let incident = IncidentNumber::new(1);
         let note = world.submit(author, Operation::AddNote { incident, content: "a fuse".into() });
         let CommandResult::Done(CommandOutput::Note(_, entry)) = note else { panic!("{note:?}") };
-        let (user, sha256) = (owner.map(|name| world.user(name)), "ab".repeat(32).into());
+        let (user, sha256) = (owner.map(|name| world.user(name)), "cd".repeat(32).into());
         let new = NewToken { sha256, user, scope: Scope::Full, role, label: "bot".into(), expires_at: None };
         let token = world.create(Operation::IssueToken(new.into())).into();
         let edit = Operation::EditNote { incident, entry, content: "a switch".into() };

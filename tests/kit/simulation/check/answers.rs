@@ -91,10 +91,10 @@ impl AnswerChecks {
             | Fact::AlertResolved { number, by, .. }
             | Fact::IncidentResolved { number, by, .. }
             | Fact::LevelEntered { number, by, .. }
-            | Fact::NoteAdded { number, by, .. } => {
-                if self.changes.iter().all(|change| change.incident.0 != *number) {
-                    self.changes.push(change(state, *number, by.user()?)?);
-                }
+            | Fact::NoteAdded { number, by, .. }
+                if self.changes.iter().all(|change| change.incident.0 != *number) =>
+            {
+                self.changes.push(change(state, *number, by.user()?)?);
             }
             Fact::AnswerDecided(answer) => {
                 let (id, changes) = (answer.id.clone()?, std::mem::take(&mut self.changes));
