@@ -151,6 +151,6 @@ def judge(rig: Rig) -> None:
     rig.call("a key that acknowledges", lambda: press("4"), lambda said: "acknowledged by you" in said)
     rig.call(
         "a signed text, and the TwiML of its reply",
-        lambda: same_twiml(post(answers, text("SM3", "6, a+b & 👍\nok")).text, MessagingResponse()),
+        lambda: same_twiml(post(answers, text("SM3", "6 #1, a+b & 👍\nok")).content.decode(), MessagingResponse()),
         lambda said: f"{TITLE}: resolved by you" in said,
     )
