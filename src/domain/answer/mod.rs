@@ -1,7 +1,8 @@
 //! Answers to messages: what a channel passes on, and what it means.
 //!
 //! Reading order: [`Answer`] and [`AnswerResult`]; [`conversation`], what was sent and answered; `words` and `quotation`,
-//! how people write; [`plan`], which message is meant; `operations`, what a choice does; [`poll`], who asks providers.
+//! how people write; [`plan`], which message is meant; `operations`, what a choice does; [`poll`], who asks providers;
+//! [`consent`], STOP and START.
 
 pub mod consent;
 pub mod conversation;
