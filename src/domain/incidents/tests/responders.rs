@@ -130,6 +130,8 @@ fn a_limited_token_changes_only_its_own_notes() {
         (None, None, responder, None, true),
     ] {
         let (mut world, _) = run("0m trigger db");
+        let change = crate::command::UserChange { role: Some(Role::Admin), ..Default::default() };
+        world.submit(None, Operation::UpdateUser { id: world.user("eve"), change: change.into() });
         let incident = IncidentNumber::new(1);
         let note = world.submit(author, Operation::AddNote { incident, content: "a fuse".into() });
         let CommandResult::Done(CommandOutput::Note(_, entry)) = note else { panic!("{note:?}") };
