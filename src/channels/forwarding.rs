@@ -153,6 +153,11 @@ impl Forwarding {
                 .ok_or_else(|| again("the event cannot be read from the store".to_owned()))?,
             None => None,
         };
+        // The process may have been frozen during the read, and another one may have sent later events since.
+        let ends_by = self.clock.now().plus(self.client.timeout() + CLOCK_SKEW_MAX);
+        if !self.queue(forward).is_claimed_by(&self.node, ends_by) {
+            return Err(again("reading the event took too long".to_owned()));
+        }
         let body = trigger.map(|it| it.body).unwrap_or_default();
         match self.client.send(&destination, event, &body).await {
             None => Ok(Done::NotNeeded),
