@@ -99,6 +99,10 @@ mutants! {
     EventsOvertake,
     /// Events that wait for a subscriber are cancelled when their incident is resolved.
     EventCancelledByResolve,
+    /// A resolve applies although its sender has reported a later problem.
+    OutdatedResolveApplies,
+    /// A trigger opens an incident although its sender has reported the end of that problem.
+    OutdatedTriggerOpens,
     /// Truncated slots are not sealed: an append there is reported as successful.
     NoSealOnTruncation,
     /// A door accepts all that its store accepts, however far behind the stages are.

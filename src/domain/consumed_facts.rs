@@ -120,6 +120,8 @@ impl incidents::fact::FactName {
             | Self::MessageUndelivered
             | Self::AnswerDecided
             | Self::PollChanged
+            | Self::OrderMarked
+            | Self::EventsUnapplied
             | Self::AnswerReceived => false,
         }
     }

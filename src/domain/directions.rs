@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::id::{IntegrationId, PolicyId, PriorityId, UserId};
 use super::incident::AlertPosition;
+use super::sender_order::SenderOrder;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Directions {
@@ -34,6 +35,25 @@ pub struct Directions {
     /// Replaces the event's action.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update: Option<AlertUpdate>,
+    /// It has an effect from format 6 on, like the fields below.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order: Option<SenderOrder>,
+    /// Whether the summary says the present state, so that a repeat replaces the title.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub updates_title: bool,
+    /// Whether a resolve only follows from another event, and usually has no alert.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_implied: bool,
+    /// It is only recorded. The event is a resolve of no alert, which is harmless where this field is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ignored: Option<Ignored>,
+}
+
+/// Something that a sender sent and that is no alarm.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Ignored {
+    pub about: Arc<str>,
+    pub why: Arc<str>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

@@ -10,12 +10,16 @@
 /// incident pages can be revoked, and users' keys sealed with another key. 4: new kinds of objects share their facts, there are
 /// more channels, answers to messages name the contact method, reports of providers are followed, and
 /// users and team channels are told of changes of status and of shifts. 5: settings of integrations, change events,
-/// events with directions, and all that [`MOVING_IN`] names. 6: all that [`CONVERSATIONS`] names.
+/// events with directions, and all that [`MOVING_IN`] names. 6: all that [`CONVERSATIONS`] and
+/// [`SENDER_ORDER`] name.
 pub const NEWEST: u16 = 6;
 
 /// The first format in which the state has the messages to users, their answers, the positions of polling, and facts say
 /// what is forwarded.
 pub const CONVERSATIONS: u16 = 6;
+
+/// The first format in which the state has the senders' own order, and the events that had no effect.
+pub const SENDER_ORDER: u16 = 6;
 
 /// The first format in which links can be revoked.
 pub(crate) const LINKS_FORMAT: u16 = 3;

@@ -402,7 +402,7 @@ pub struct Alert {
     /// Where a merge moved it. This copy is outdated then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moved: Option<AlertPosition>,
-    /// What event rules changed. `digest` stays as received.
+    /// What event rules and repeats changed. `digest` stays as received.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amended: Option<Arc<AmendedFields>>,
 }

@@ -100,6 +100,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
             "5/moving-in-incidents.jsonl",
             "6/consent-incidents.jsonl",
             "6/answers-incidents.jsonl",
+            "6/order-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );

@@ -209,6 +209,9 @@ pub struct Templates {
     pub group: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub class: Option<String>,
+    /// When the sender's state changed, by which late events are recognised.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_at: Option<String>,
     /// URLs by their texts.
     #[serde(default, skip_serializing_if = "is_default")]
     pub links: BTreeMap<String, String>,

@@ -35,11 +35,13 @@ use crate::responder::Reply;
 use crate::rule::{AmendedFields, Rule, RuleCount, RuleEffect, RuleRef, RuleScope};
 use crate::schedule::{Calendar, Feed, LevelOnCall, Override, Schedule};
 use crate::sealed::Sealed;
+use crate::sender_order::Mark;
 use crate::service::{Integration, Service};
 use crate::shift_notice::ShiftWatch;
 use crate::support_hours::UrgencyChange;
 use crate::team::Team;
 use crate::token::Token;
+use crate::unapplied::Unapplied;
 use crate::user::{Channel, ContactMethod, NotificationRule, Urgency, User};
 
 /// A recorded change of the configuration or of an incident.
@@ -594,7 +596,7 @@ pub enum Fact {
         effects: Vec<RuleEffect>,
         at: Timestamp,
     },
-    /// Event rules changed fields of an alert.
+    /// Event rules, or a repeat, changed fields of an alert.
     AlertAmended {
         number: IncidentNumber,
         /// The index of the alert.
@@ -706,6 +708,10 @@ pub enum Fact {
         provider: Arc<str>,
         poll: Poll,
     },
+    /// An event is the latest of its dedup key, by its sender's order. From format 6 on.
+    OrderMarked(Arc<Mark>),
+    /// From format 6 on.
+    EventsUnapplied(Vec<Arc<Unapplied>>),
 }
 
 /// See [`Fact::IncidentOpened`].

@@ -28,10 +28,12 @@ use crate::maintenance::MaintenanceWindow;
 use crate::policy::EscalationPolicy;
 use crate::rule::{Rule, RuleCount, RuleRef, RuleScope};
 use crate::schedule::{Calendar, Feed, Schedule};
+use crate::sender_order::Mark;
 use crate::service::Service;
 use crate::shift_notice::ShiftWatch;
 use crate::team::Team;
 use crate::token::Token;
+use crate::unapplied::Unapplied;
 use crate::user::User;
 
 /// One element of the state. Stored names never change their meaning.
@@ -117,6 +119,10 @@ pub enum Record {
     MessageNotes(u64),
     /// With its provider. From format 6 on.
     Poll(Arc<str>, Poll),
+    /// From format 6 on.
+    OrderMark(Arc<Mark>),
+    /// Oldest first. From format 6 on.
+    Unapplied(Arc<Unapplied>),
 }
 
 /// Totals since the installation was set up.
@@ -182,6 +188,8 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(state.quarantine.iter().cloned().map(Record::Quarantined))
         .chain(remaining_records(state))
         .chain(conversation_records(state))
+        .chain(state.order_marks.iter().cloned().map(Record::OrderMark))
+        .chain(state.unapplied.iter().cloned().map(Record::Unapplied))
 }
 
 fn conversation_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
@@ -329,6 +337,8 @@ fn insert_record(state: &mut State, record: Record) {
         }
         Record::MessageNotes(notes) => state.conversations.notes = notes,
         Record::Poll(provider, poll) => _ = state.polls.insert(provider, poll),
+        Record::OrderMark(mark) => state.order_marks.insert(mark),
+        Record::Unapplied(event) => state.unapplied.push(event),
         Record::Audited(change) => {
             state.audit_total = change.number;
             state.audit.push_back(change);

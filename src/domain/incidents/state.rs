@@ -31,12 +31,14 @@ use crate::policy::EscalationPolicy;
 use crate::rule::{Rule, RuleCount, RuleRef, RuleScope};
 use crate::schedule::absence::Absences;
 use crate::schedule::{Calendar, Feed, ResolvedSchedule, Schedule};
+use crate::sender_order::Marks;
 use crate::service::{Integration, RoutingKey, Service};
 use crate::shift_notice::ShiftWatch;
 use crate::subscriber::Subscriber;
 use crate::team::Team;
 use crate::team_channel::TeamChannel;
 use crate::token::Token;
+use crate::unapplied::UnappliedLists;
 use crate::user::User;
 use crate::webhook::WebhookSubscription;
 
@@ -96,6 +98,8 @@ pub struct State {
     pub recent_closes: OrdMap<(IntegrationId, DedupKey), RememberedClose>,
     /// The same by time of acceptance, for expiry.
     pub recent_close_order: OrdSet<(Timestamp, IntegrationId, DedupKey)>,
+    pub order_marks: Marks,
+    pub unapplied: UnappliedLists,
     /// Recent events by their sender's id, to ignore retries.
     pub seen_events: OrdSet<Uuid>,
     /// The same, oldest first, for expiry.

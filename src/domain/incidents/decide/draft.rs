@@ -6,16 +6,17 @@ use std::sync::Arc;
 use pd_base::time::Timestamp;
 
 use super::Decision;
-use crate::event::EventAddress;
-use crate::format::CONVERSATIONS;
+use crate::event::{Event, EventAddress, ellipsis};
+use crate::format::{CONVERSATIONS, SENDER_ORDER};
 use crate::forward::events::queued_by;
-use crate::id::{IncidentNumber, ObjectId};
+use crate::id::{IncidentNumber, IntegrationId, ObjectId};
 use crate::incident::{Incident, PageId};
 use crate::incidents::evolve::evolve;
 use crate::incidents::fact::Fact;
 use crate::incidents::state::State;
 use crate::purpose::Purpose;
 use crate::rule::{RuleCount, RuleRef};
+use crate::unapplied::{ListKey, Reason, SUMMARY_CHARS_MAX, UNAPPLIED_MAX, Unapplied};
 
 pub(super) struct Draft {
     pub(super) now: Timestamp,
@@ -27,6 +28,8 @@ pub(super) struct Draft {
     repeats: BTreeMap<(IncidentNumber, u32), Repeats>,
     /// Drops and failures of event rules that are not yet facts.
     rule_counts: BTreeMap<RuleRef, RuleCount>,
+    /// Events without an effect that are not yet facts.
+    unapplied: BTreeMap<ListKey, Vec<Unapplied>>,
 }
 
 struct Repeats {
@@ -58,6 +61,7 @@ impl Draft {
             pending_pages: BTreeMap::new(),
             repeats: BTreeMap::new(),
             rule_counts: BTreeMap::new(),
+            unapplied: BTreeMap::new(),
         }
     }
 
@@ -152,7 +156,7 @@ impl Draft {
         }
     }
 
-    /// Emits all counted repeats, and the drops and failures of event rules.
+    /// Emits all counted repeats, the drops and failures of event rules, and the events without an effect.
     pub(super) fn flush(&mut self) {
         for (key, repeats) in std::mem::take(&mut self.repeats) {
             self.emit(repeats.into_fact(key));
@@ -160,6 +164,37 @@ impl Draft {
         for (rule, more) in std::mem::take(&mut self.rule_counts) {
             self.emit(Fact::RuleCounted { rule, more });
         }
+        for ((integration, _), events) in std::mem::take(&mut self.unapplied) {
+            // A command of this batch may have deleted it.
+            if self.state.integration(integration).is_some() {
+                self.emit(Fact::EventsUnapplied(events.into_iter().map(Arc::new).collect()));
+            }
+        }
+    }
+
+    /// Records why an event has no effect.
+    pub(super) fn leave_unapplied(&mut self, integration: IntegrationId, event: &Event, reason: Reason) {
+        let given = event.directions.as_deref();
+        if self.state.format < SENDER_ORDER || given.is_some_and(|it| it.is_implied) {
+            return;
+        }
+        let list = self.unapplied.entry((integration, (&reason).into())).or_default();
+        if let Some(last) = list.get_mut(UNAPPLIED_MAX - 1) {
+            last.more += 1;
+            return;
+        }
+        let about = given.and_then(|it| it.ignored.as_ref()).map(|it| &it.about);
+        let summary = about.or(event.digest.as_ref().map(|it| &it.summary));
+        list.push(Unapplied {
+            integration,
+            address: event.address,
+            accepted_at: event.accepted_at,
+            action: event.action,
+            dedup_key: event.dedup_key.clone(),
+            summary: summary.map(|it| ellipsis(it, SUMMARY_CHARS_MAX)),
+            reason,
+            more: 0,
+        });
     }
 
     /// Counts a drop or a failure of an event rule.

@@ -2,26 +2,23 @@
 //! remembered.
 
 use std::sync::Arc;
-use std::time::Duration;
-
-use pd_base::mutants::{self, Mutant};
 
 use super::directions::{self, Applied};
 use super::draft::Draft;
 use super::rules::{self, PagingDecision, RuleStep, RulesResult};
-use super::{acknowledgement, escalation, group, hold, reopen, urgency};
+use super::sender_order::{self, CloseKind};
+use super::{acknowledgement, escalation, group, hold, reopen, title, urgency};
 use crate::directions::Responders;
-use crate::event::{DedupKey, Event, EventAction, EventExcerpt, ellipsis};
+use crate::event::{Event, EventAction, EventExcerpt, ellipsis};
 use crate::id::{IncidentNumber, IntegrationId};
 use crate::incident::{
     Agent, Alert, AlertPosition, EscalateReason, Hold, HoldReason, Incident, ReleaseReason, ResolveReason,
 };
 use crate::incidents::fact::{self, Cause, Fact, IncidentOpened, RememberedClose};
+use crate::sender_order::Position;
 use crate::service::Service;
+use crate::unapplied::Reason;
 use crate::user::Urgency;
-
-/// Maximum clock difference between processes. Events that two of them accepted within this time have no order.
-pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);
 
 /// `trace` receives the result of every rule.
 pub(super) fn decide(draft: &mut Draft, event: &Event, trace: Option<&mut Vec<RuleStep>>) {
@@ -30,8 +27,11 @@ pub(super) fn decide(draft: &mut Draft, event: &Event, trace: Option<&mut Vec<Ru
         return quarantine(draft, event, format!("no integration has the routing key {known}…"));
     };
     let Some(service) = draft.state.services.get(&service).cloned() else { return };
+    if let Some(ignored) = event.directions.as_ref().and_then(|it| it.ignored.as_ref()) {
+        return draft.leave_unapplied(integration, event, Reason::Ignored(Arc::clone(&ignored.why)));
+    }
     if is_retry(draft, event) {
-        return;
+        return draft.leave_unapplied(integration, event, Reason::Retry);
     }
     let applied = route(draft, &service, integration, event, trace);
     if let Some(given) = &event.directions {
@@ -50,8 +50,14 @@ fn route(
     const NOT_OPEN: &str = "Alert does not exist, or is not open";
     let given = event.directions.as_deref();
     let update = given.and_then(|it| it.update.as_ref());
+    let position = sender_order::place(draft, integration, event);
+    if position == Position::Outdated {
+        draft.leave_unapplied(integration, event, Reason::Outdated);
+        return Err("Its sender has reported a later state".into());
+    }
     let mut judged = rules::evaluate(draft, service, integration, event, trace);
     if let Some(rule) = judged.dropped_by.take().filter(|_| update.is_none()) {
+        draft.leave_unapplied(integration, event, Reason::Dropped(rule.clone()));
         rules::count_dropped(draft, rule, event);
         return Err("An event rule dropped it".into());
     }
@@ -60,7 +66,7 @@ fn route(
         Some(named) => {
             let is_open =
                 |at: &AlertPosition| draft.state.alert(*at).is_some_and(|(_, alert)| alert.is_open());
-            Some(draft.state.shared_alert(named).filter(is_open).ok_or(NOT_OPEN)?)
+            draft.state.shared_alert(named).filter(is_open)
         }
         None => draft.state.open_alert(integration, &judged.dedup_key).or_else(|| {
             // The rule may not have rewritten the trigger's key; then the alert has the sender's key.
@@ -68,8 +74,11 @@ fn route(
                 .then(|| draft.state.open_alert(integration, &event.dedup_key))?
         }),
     };
-    if let Some(update) = update {
-        let alert = alert.ok_or(NOT_OPEN)?;
+    if alert.is_none() && given.is_some_and(|it| it.alert.is_some() || it.update.is_some()) {
+        draft.leave_unapplied(integration, event, Reason::NoOpenAlert);
+        return Err(NOT_OPEN.into());
+    }
+    if let Some((update, alert)) = update.zip(alert) {
         let done = super::command::update_alert(
             draft,
             Agent::Integration(integration),
@@ -81,46 +90,57 @@ fn route(
     }
     // A disabled service opens nothing, but events still apply to what is open there.
     if judged.service.disabled && alert.is_none() {
+        draft.leave_unapplied(integration, event, Reason::ServiceDisabled);
         return Err("The service is disabled".into());
     }
-    apply(draft, integration, event, alert, &mut judged);
+    apply(draft, integration, (event, position), alert, &mut judged);
     alert.or_else(|| draft.state.open_alert(integration, &judged.dedup_key)).ok_or_else(|| NOT_OPEN.into())
 }
 
 fn apply(
     draft: &mut Draft,
     integration: IntegrationId,
-    event: &Event,
+    (event, position): (&Event, Position),
     alert: Option<AlertPosition>,
     judged: &mut RulesResult,
 ) {
     let service = judged.service.clone();
-    match (event.action, alert.map(|it| (it.number, it.index))) {
-        (EventAction::Trigger, Some((number, alert))) => {
-            draft.count_repeat(number, alert, event.accepted_at, event.address);
-            apply_severity(draft, number, alert, integration, judged);
+    match (event.action, alert) {
+        (EventAction::Trigger, Some(at @ AlertPosition { number, index })) => {
+            draft.count_repeat(number, index, event.accepted_at, event.address);
+            let is_worse = apply_severity(draft, number, index, integration, judged);
+            let says_state = event.directions.as_ref().is_some_and(|it| it.updates_title);
+            if position != Position::Overtaken && (is_worse || says_state) {
+                title::follow(draft, at, event, judged);
+            }
             release_suppressed(draft, number, judged);
         }
-        (EventAction::Trigger, None) => trigger(draft, &service, integration, event, judged),
-        (EventAction::Acknowledge, Some((number, alert))) => {
+        (EventAction::Trigger, None) => {
+            // What the sender says of the order counts more than the clocks of two doors.
+            let closed = sender_order::find_later_close(draft, integration, &judged.dedup_key, event)
+                .filter(|_| position == Position::Unknown);
+            trigger(draft, &service, integration, event, closed, judged);
+        }
+        (EventAction::Acknowledge, Some(at @ AlertPosition { number, .. })) => {
             draft.flush_repeats(number);
-            if is_stale_acknowledge(draft, number, alert, event) {
-                return;
+            if sender_order::is_stale_acknowledge(draft, at, event) {
+                return draft.leave_unapplied(integration, event, Reason::Outdated);
             }
             note_assumptions(draft, number, integration, event);
             acknowledgement::acknowledge(draft, number, Agent::Integration(integration));
         }
-        (EventAction::Resolve, Some((number, alert))) => {
+        (EventAction::Resolve, Some(at @ AlertPosition { number, index })) => {
             draft.flush_repeats(number);
-            if is_stale_resolve(draft, number, alert, event) {
-                return;
+            if position == Position::Unknown && sender_order::is_stale_resolve(draft, at, event) {
+                return draft.leave_unapplied(integration, event, Reason::Outdated);
             }
             note_assumptions(draft, number, integration, event);
             // An earlier trigger may still be unread in another door: the resolve applies to it, too.
             let close = fact::Close { accepted_at: event.accepted_at, address: event.address };
-            resolve_alert(draft, number, alert, Agent::Integration(integration), Some(close));
+            resolve_alert(draft, number, index, Agent::Integration(integration), Some(close));
         }
         (action @ (EventAction::Acknowledge | EventAction::Resolve), None) => {
+            draft.leave_unapplied(integration, event, Reason::NoOpenAlert);
             draft.emit(Fact::CloseRemembered(RememberedClose {
                 integration,
                 dedup_key: event.dedup_key.clone(),
@@ -158,23 +178,24 @@ fn quarantine(draft: &mut Draft, event: &Event, reason: String) {
     draft.emit(Fact::InputQuarantined { address: event.address, command: false, reason: reason.into(), at });
 }
 
-/// Raises the urgency if a repeat is more severe than the alert was.
+/// Raises the urgency if a repeat is more severe than the alert was, and returns whether it is.
 fn apply_severity(
     draft: &mut Draft,
     number: IncidentNumber,
     alert: u32,
     from: IntegrationId,
     judged: &RulesResult,
-) {
-    let Some(severity) = judged.severity else { return };
+) -> bool {
+    let Some(severity) = judged.severity else { return false };
     if !urgency::is_more_severe(draft, number, alert, severity, judged.paging == PagingDecision::Suppress) {
-        return;
+        return false;
     }
     draft.flush_repeats(number);
     let before = draft.incident(number).and_then(|incident| urgency::max_severity(incident));
     rules::record_severity(draft, number, judged);
     urgency::record_severity(draft, number, alert, severity);
     urgency::raise(draft, number, before, severity, Agent::Integration(from));
+    true
 }
 
 /// Releases a suppressed incident at the first repeat that no rule suppresses.
@@ -196,12 +217,12 @@ fn trigger(
     service: &Arc<Service>,
     integration: IntegrationId,
     event: &Event,
+    closed: Option<CloseKind>,
     judged: &mut RulesResult,
 ) {
     let Some(digest) = &event.digest else {
         return quarantine(draft, event, "a trigger without a payload".to_owned());
     };
-    let closed = find_later_close(draft, integration, &judged.dedup_key, event);
     let keys = match &service.grouping {
         Some(grouping) if judged.paging != PagingDecision::Suppress => {
             group::keys(grouping, judged.fields(event))
@@ -332,18 +353,6 @@ fn page_or_hold(
     hold::enter_or_hold(draft, number, hold, reason, Agent::Service(service.id));
 }
 
-/// Whether a resolve was accepted before the alert's latest trigger, although it is read after it: its door's journal
-/// may have been unavailable. Within one door the journal gives the order. Between two doors their clocks do, without a
-/// tolerance: in doubt the alert stays open, and somebody is paged.
-fn is_stale_resolve(draft: &Draft, number: IncidentNumber, alert: u32, event: &Event) -> bool {
-    let latest = |incident: &Arc<Incident>| {
-        let alert = incident.alerts.get(alert as usize)?;
-        (alert.latest.door != event.address.door).then_some(alert.latest_at)
-    };
-    let latest = draft.incident(number).and_then(latest);
-    latest.is_some_and(|latest| event.accepted_at < latest) && !mutants::is(Mutant::StaleResolveApplies)
-}
-
 /// Adds an alert to an open incident. Pages again only if the alert is more severe than all before it and raises the
 /// urgency. A hold lasts no longer than the alert's own would.
 fn join_incident(
@@ -377,34 +386,6 @@ fn join_incident(
 fn own_hold(draft: &Draft, service: &Service, event: &Event, judged: &mut RulesResult) -> Option<Hold> {
     let (wish, now) = (judged.paging, draft.now);
     hold::hold_for_new(&draft.state, service, wish, event.accepted_at, now, || judged.fields(event).clone())
-}
-
-/// Whether another door accepted an acknowledge before the alert's first trigger. It was for an earlier alert; in doubt
-/// somebody is paged.
-fn is_stale_acknowledge(draft: &Draft, number: IncidentNumber, alert: u32, event: &Event) -> bool {
-    let alert = draft.incident(number).and_then(|incident| incident.alerts.get(alert as usize));
-    alert.is_some_and(|a| a.first.door != event.address.door && event.accepted_at < a.created_at)
-}
-
-enum CloseKind {
-    Acknowledge,
-    Resolve,
-}
-
-/// A remembered close that was certainly accepted after this trigger, although it was read before it. Within one door
-/// the journal gives the order. Between two doors the times must differ by more than [`CLOCK_SKEW_MAX`]. In doubt there
-/// is none, so somebody is paged.
-fn find_later_close(
-    draft: &Draft,
-    integration: IntegrationId,
-    key: &DedupKey,
-    event: &Event,
-) -> Option<CloseKind> {
-    let close = draft.state.recent_closes.get(&(integration, key.clone()))?;
-    let bound = if mutants::is(Mutant::NoClockBound) { Duration::ZERO } else { CLOCK_SKEW_MAX };
-    let another_door = close.address.door != event.address.door;
-    let applies = another_door && event.accepted_at.plus(bound) < close.accepted_at;
-    applies.then_some(if close.resolves { CloseKind::Resolve } else { CloseKind::Acknowledge })
 }
 
 /// Resolves one open alert, and its incident if it was the last one.

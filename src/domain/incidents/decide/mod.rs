@@ -21,8 +21,10 @@ mod page;
 mod publish;
 mod reopen;
 mod rules;
+mod sender_order;
 mod shifts;
 mod timers;
+mod title;
 mod urgency;
 
 use pd_base::time::Timestamp;
@@ -39,10 +41,10 @@ use crate::schedule::changes::ScheduleChange;
 use draft::Draft;
 
 pub use command::keeps_administrator;
-pub use event::CLOCK_SKEW_MAX;
 pub use event_dry_run::{EventDryRun, dry_run_event};
 pub use page::page_steps;
 pub use rules::{RuleResult, RuleStep, try_rule};
+pub use sender_order::CLOCK_SKEW_MAX;
 pub use timers::TIMERS_MAX;
 
 #[derive(Clone, PartialEq, Debug)]

@@ -45,6 +45,7 @@ pub(super) fn remove_service(state: &mut State, id: ServiceId) {
     let Some(service) = state.services.remove(&id) else { return };
     for integration in &service.integrations {
         unindex_integration(state, integration);
+        state.unapplied.remove_integration(integration.id);
     }
     state.change_events.remove(&id);
     monitoring::remove_service(state, id);
@@ -69,6 +70,7 @@ pub(super) fn remove_integration(state: &mut State, service: ServiceId, id: Inte
         .change(&service, |service| service.integrations.extract_if(.., |it| it.id == id).next());
     if let Some(old) = old.flatten() {
         unindex_integration(state, &old);
+        state.unapplied.remove_integration(id);
     }
 }
 

@@ -84,6 +84,10 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         }
         Fact::CloseRemembered(ref close) => intake::remember_close(state, close),
         Fact::EventTaken { sent_as, at } => intake::remember_event(state, sent_as, at),
+        Fact::OrderMarked(ref mark) => state.order_marks.insert(Arc::clone(mark)),
+        Fact::EventsUnapplied(ref events) => {
+            events.iter().for_each(|it| state.unapplied.push(Arc::clone(it)))
+        }
         Fact::ChangeRecorded(ref new) => record_change_event(state, Arc::clone(new)),
         Fact::RequestDecided(ref result) => record_request(state, Arc::clone(result)),
         Fact::Audited(ref new) => intake::record_change(state, new),

@@ -24,6 +24,7 @@ mod schedules;
 pub(crate) mod script;
 mod script_facts;
 mod script_steps;
+mod sender_order;
 mod severity;
 mod undo;
 mod undo_at_once;

@@ -80,6 +80,10 @@ fn save(
     if *setup != IntegrationSetup::default() {
         check::format(draft, format::SENDERS)?;
     }
+    if setup.settings.as_ref().and_then(|it| it.templates.as_ref()).is_some_and(|it| it.changed_at.is_some())
+    {
+        check::format(draft, format::SENDER_ORDER)?;
+    }
     new.settings = setup.settings.clone().unwrap_or(new.settings);
     match (&setup.secret, &new.secret) {
         (None, _) => {}

@@ -1,0 +1,82 @@
+//! The order of an alert's events: by their sender if it says, else by when they were accepted.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::mutants::{self, Mutant};
+
+use super::draft::Draft;
+use crate::event::{DedupKey, Event, EventAction};
+use crate::format::SENDER_ORDER;
+use crate::id::IntegrationId;
+use crate::incident::AlertPosition;
+use crate::incidents::fact::Fact;
+use crate::sender_order::{Mark, Position};
+
+/// Maximum clock difference between processes. Events that two of them accepted within this time have no order.
+pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);
+
+/// Compares the event with the latest one of its key, and remembers it if it is the latest now.
+pub(super) fn place(draft: &mut Draft, integration: IntegrationId, event: &Event) -> Position {
+    let given = event.directions.as_ref().and_then(|it| it.order);
+    let is_usable = draft.state.format >= SENDER_ORDER && event.action != EventAction::Acknowledge;
+    let Some(order) = given.filter(|it| is_usable && it.is_plausible(event.accepted_at)) else {
+        return Position::Unknown;
+    };
+    let (dedup_key, resolves) = (event.dedup_key.clone(), event.action == EventAction::Resolve);
+    let mark = Mark { integration, dedup_key, order, resolves, accepted_at: event.accepted_at };
+    let latest = draft.state.order_marks.get(integration, &event.dedup_key);
+    if latest.is_some_and(|latest| (latest.order, latest.resolves) == (order, resolves)) {
+        return Position::Latest;
+    }
+    let position = latest.map_or(Position::Unknown, |latest| mark.position_after(latest));
+    match position {
+        Position::Unknown | Position::Latest => draft.emit(Fact::OrderMarked(Arc::new(mark))),
+        Position::Outdated if resolves && mutants::is(Mutant::OutdatedResolveApplies) => {
+            return Position::Unknown;
+        }
+        Position::Outdated if !resolves && mutants::is(Mutant::OutdatedTriggerOpens) => {
+            return Position::Unknown;
+        }
+        Position::Overtaken | Position::Outdated => {}
+    }
+    position
+}
+
+/// Whether a resolve was accepted before the alert's latest trigger, although it is read after it: its door's journal
+/// may have been unavailable. Within one door the journal gives the order. Between two doors their clocks do, without a
+/// tolerance: in doubt the alert stays open, and somebody is paged.
+pub(super) fn is_stale_resolve(draft: &Draft, alert: AlertPosition, event: &Event) -> bool {
+    let is_later = draft.state.alert(alert).is_some_and(|(_, alert)| {
+        alert.latest.door != event.address.door && event.accepted_at < alert.latest_at
+    });
+    is_later && !mutants::is(Mutant::StaleResolveApplies)
+}
+
+/// Whether another door accepted an acknowledge before the alert's first trigger. It was for an earlier alert; in doubt
+/// somebody is paged.
+pub(super) fn is_stale_acknowledge(draft: &Draft, alert: AlertPosition, event: &Event) -> bool {
+    let alert = draft.state.alert(alert);
+    alert.is_some_and(|(_, it)| it.first.door != event.address.door && event.accepted_at < it.created_at)
+}
+
+pub(super) enum CloseKind {
+    Acknowledge,
+    Resolve,
+}
+
+/// A remembered close that was certainly accepted after this trigger, although it was read before it. Within one door
+/// the journal gives the order. Between two doors the times must differ by more than [`CLOCK_SKEW_MAX`]. In doubt there
+/// is none, so somebody is paged.
+pub(super) fn find_later_close(
+    draft: &Draft,
+    integration: IntegrationId,
+    key: &DedupKey,
+    event: &Event,
+) -> Option<CloseKind> {
+    let close = draft.state.recent_closes.get(&(integration, key.clone()))?;
+    let bound = if mutants::is(Mutant::NoClockBound) { Duration::ZERO } else { CLOCK_SKEW_MAX };
+    let another_door = close.address.door != event.address.door;
+    let applies = another_door && event.accepted_at.plus(bound) < close.accepted_at;
+    applies.then_some(if close.resolves { CloseKind::Resolve } else { CloseKind::Acknowledge })
+}
