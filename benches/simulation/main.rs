@@ -1,6 +1,6 @@
 //! Runs many seeds of the simulation on all cores.
 //!
-//! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|answers] [--trace]`
+//! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|answers|senders] [--trace]`
 //! prints seeds per second. If a seed fails, it prints the seed and its trace, and the exit code is 1. `--keep-going`
 //! runs all seeds and names those that failed. `--restored` runs only seeds in which stores are restored. `--mutants
 //! [--only NAME]` searches for a seed that finds each deliberate bug, and prints how many were needed; it needs
@@ -42,7 +42,8 @@ fn main() -> ExitCode {
         Some("liveness") => &[Mode::Liveness],
         Some("overload") => &[Mode::Overload],
         Some("answers") => &[Mode::Answers],
-        _ => &[Mode::Safety, Mode::Liveness, Mode::Answers],
+        Some("senders") => &[Mode::Senders],
+        _ => &[Mode::Safety, Mode::Liveness, Mode::Answers, Mode::Senders],
     };
     let from = arguments.number("--from", 1);
     if arguments.has("--trace") {
@@ -58,7 +59,7 @@ fn main() -> ExitCode {
             println!("this build has no deliberate bugs: add `--features mutants`");
             return ExitCode::FAILURE;
         }
-        let all = [Mode::Safety, Mode::Liveness, Mode::Overload, Mode::Answers];
+        let all = [Mode::Safety, Mode::Liveness, Mode::Overload, Mode::Answers, Mode::Senders];
         let modes = if arguments.text("--mode").is_some() { modes } else { &all };
         return mutants::search(from, seeds, modes, arguments.text("--only"));
     }

@@ -11,7 +11,7 @@ use pd_base::mutants::{self, Mutant};
 
 use pd_kit::simulation::{Mode, Tally, examine, run};
 
-/// Those without answers.
+/// Those in the first format.
 const MODES: [Mode; 3] = [Mode::Safety, Mode::Liveness, Mode::Overload];
 
 fn assert_clean(seed: u64, mode: Mode) -> Tally {
@@ -42,6 +42,11 @@ fn the_seed_of_this_run_is_clean() {
 #[test]
 fn the_seed_of_this_run_is_clean_with_answers() {
     println!("{:?}", assert_clean(pd_kit::rig::rng::seed("simulation"), Mode::Answers));
+}
+
+#[test]
+fn the_seed_of_this_run_is_clean_with_late_events() {
+    assert_clean(pd_kit::rig::rng::seed("simulation"), Mode::Senders);
 }
 
 /// How many other seeds are tried if a bug's own seed does not find it.
@@ -88,6 +93,8 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::ForwardUnknownIsSent, 18, Mode::Answers),
     (Mutant::EventsOvertake, 1, Mode::Answers),
     (Mutant::EventCancelledByResolve, 1, Mode::Answers),
+    (Mutant::OutdatedResolveApplies, 1, Mode::Senders),
+    (Mutant::OutdatedTriggerOpens, 1, Mode::Senders),
 ];
 
 /// Bugs found by unit tests instead: those below the trait for journals, which the simulation replaces, those that need
@@ -108,7 +115,7 @@ fn deliberate_bugs_are_found() {
             let finds = |(seed, mode): &(u64, Mode)| !run(*seed, *mode, false).failures.is_empty();
             if !finds(&(*seed, *mode)) {
                 // A change of the program can change what a seed does: another seed that finds the bug is printed.
-                let modes = if *mode == Mode::Answers { &[Mode::Answers][..] } else { &MODES };
+                let modes = if MODES.contains(mode) { &MODES } else { std::slice::from_ref(mode) };
                 let seeds = 1..OTHER_SEEDS * (MODES.len() / modes.len()) as u64;
                 match seeds.flat_map(|seed| modes.iter().map(move |mode| (seed, *mode))).find(finds) {
                     Some((seed, mode)) => println!("{mutant:?}: now found by {seed}, {mode:?}"),

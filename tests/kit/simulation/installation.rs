@@ -57,10 +57,16 @@ pub(super) fn keyring() -> Arc<Keyring> {
 pub(super) fn installation(mode: Mode) -> &'static Installation {
     static FIRST_FORMAT: OnceLock<Installation> = OnceLock::new();
     static WITH_ANSWERS: OnceLock<Installation> = OnceLock::new();
+    static NEWEST_FORMAT: OnceLock<Installation> = OnceLock::new();
     match mode {
         Mode::Safety | Mode::Liveness | Mode::Overload => {
-            FIRST_FORMAT.get_or_init(|| InstallationBuilder::new().in_first_format())
+            FIRST_FORMAT.get_or_init(|| InstallationBuilder::new().in_first_format().build())
         }
+        Mode::Senders => NEWEST_FORMAT.get_or_init(|| {
+            let mut builder = InstallationBuilder::new().in_first_format();
+            builder.execute(Operation::EnableFormat { format: format::NEWEST });
+            builder.build()
+        }),
         Mode::Answers => WITH_ANSWERS.get_or_init(|| InstallationBuilder::new().with_answers()),
     }
 }
@@ -100,7 +106,7 @@ impl InstallationBuilder {
         UserId::from(self.create(Operation::Bootstrap(Box::new(founding))))
     }
 
-    fn in_first_format(mut self) -> Installation {
+    fn in_first_format(mut self) -> Self {
         let owner = self.bootstrap();
         let ann = self.user("ann", &[(Channel::Email, 0), (Channel::Webhook, 30)]);
         let bob = self.user("bob", &[(Channel::Webhook, 0)]);
@@ -115,7 +121,7 @@ impl InstallationBuilder {
         self.service("mail", short, None, Some(seconds(200)));
         let gap = self.policy("gap", 2, &[(30, &[dan]), (50, &[eve, owner])]);
         self.service("wiki", gap, Some(seconds(60)), None);
-        self.build()
+        self
     }
 
     fn with_answers(mut self) -> Installation {

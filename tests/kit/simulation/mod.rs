@@ -3,8 +3,8 @@
 //!
 //! Reading order: `plan`, what a seed decides; `simulation_run`, the parts of a run; `process`, a process from
 //! start to end, and `way_back`, what it runs beside its stages; `fault_schedule`, `damage`, `restoring` and `overload`,
-//! the failures; `monitoring`, `responders`, `people`, `administrator`, `providers` and `messengers`, the outside world;
-//! `check`, what must hold; `trace`, who did what.
+//! the failures; `monitoring`, `late_senders`, `responders`, `people`, `administrator`, `providers` and `messengers`, the
+//! outside world; `check`, what must hold; `trace`, who did what.
 
 mod administrator;
 mod check;
@@ -13,6 +13,7 @@ mod damage;
 mod fault_schedule;
 mod gate;
 mod installation;
+mod late_senders;
 mod messengers;
 mod monitoring;
 mod overload;
@@ -111,7 +112,11 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         tokio::spawn(fault_schedule::supervise(Arc::clone(&town), machine));
     }
     for monitor in 0..town.plan.monitors {
-        tokio::spawn(monitoring::send_events(Arc::clone(&town), monitor));
+        if mode == Mode::Senders {
+            tokio::spawn(late_senders::send_events(Arc::clone(&town), monitor));
+        } else {
+            tokio::spawn(monitoring::send_events(Arc::clone(&town), monitor));
+        }
     }
     if mode == Mode::Overload {
         tokio::spawn(overload::run(Arc::clone(&town)));

@@ -15,8 +15,8 @@ use super::rng::Rng;
 use super::simulation_run::{Door, SimulationRun, machine_name};
 
 /// How long a sender waits for a response.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
-const ATTEMPTS_MAX: u32 = 8;
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
+pub(super) const ATTEMPTS_MAX: u32 = 8;
 
 /// An attempt to send an event, as its sender sees it. Times are true.
 #[derive(Clone, Debug)]
@@ -132,7 +132,7 @@ async fn send(
     }
 }
 
-fn event_body(routing_key: RoutingKey, verb: &str, key: &str, marker: &str) -> String {
+pub(super) fn event_body(routing_key: RoutingKey, verb: &str, key: &str, marker: &str) -> String {
     format!(
         r#"{{"routing_key":"{routing_key}","event_action":"{verb}","dedup_key":"{key}","client":"{marker}","payload":{{"summary":"{key} is bad","source":"probe","severity":"critical"}}}}"#
     )

@@ -21,6 +21,8 @@ pub enum Mode {
     /// As for liveness, in the newest format: people answer, messages are reported as undelivered, providers are polled,
     /// and events go to a forward and a subscription. The stores may be restored before everything works again.
     Answers,
+    /// As for liveness, in the newest format: senders give their events an order, and deliver them late and twice.
+    Senders,
 }
 
 /// A kind of fault.
@@ -139,14 +141,14 @@ impl Plan {
             Mode::Safety => (seconds(570), seconds(600), seconds(600)),
             Mode::Liveness => (seconds(400), seconds(340), seconds(600)),
             Mode::Overload => (seconds(300), seconds(240), seconds(450)),
-            Mode::Answers => (seconds(300), seconds(250), seconds(450)),
+            Mode::Answers | Mode::Senders => (seconds(300), seconds(250), seconds(450)),
         };
         if mode == Mode::Answers {
             // Each of its many providers is to fail now and then.
             troubles.extend([FaultKind::Provider; 2]);
         }
         // About so many events, however many monitoring systems there are.
-        let events = if mode == Mode::Answers { 100 } else { 200 };
+        let events = if matches!(mode, Mode::Answers | Mode::Senders) { 100 } else { 200 };
         let event_pause = events_until * u32::try_from(monitors).unwrap_or(1) / events;
         Self {
             mode,
@@ -170,7 +172,7 @@ impl Plan {
             restore: match mode {
                 Mode::Safety => chance.permille(150).then(|| Restore::new(chance, 360)),
                 Mode::Answers => chance.permille(300).then(|| Restore::new(chance, 120)),
-                Mode::Liveness | Mode::Overload => None,
+                Mode::Liveness | Mode::Overload | Mode::Senders => None,
             },
             segment: *chance.pick(&[16, 32, 64, 256]),
             lost_machine: (mode == Mode::Liveness && chance.permille(300))
@@ -197,7 +199,7 @@ impl Plan {
     /// The channels that have providers.
     pub(super) fn channels(&self) -> &'static [Channel] {
         match self.mode {
-            Mode::Safety | Mode::Liveness | Mode::Overload => {
+            Mode::Safety | Mode::Liveness | Mode::Overload | Mode::Senders => {
                 &[Channel::Email, Channel::Webhook, Channel::Sms, Channel::Console]
             }
             Mode::Answers => {

@@ -287,7 +287,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         |job| Box::new(ObservedJob { job, town: Arc::clone(&town), process: world.process }) as Box<dyn Job>;
     let jobs = match town.plan.mode {
         Mode::Overload => jobs.into_iter().map(watch).collect(),
-        Mode::Safety | Mode::Liveness | Mode::Answers => jobs,
+        Mode::Safety | Mode::Liveness | Mode::Answers | Mode::Senders => jobs,
     };
     parts.push(TaskKind::Work, async {
         pacer.run(jobs).await;
@@ -300,8 +300,10 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         Ok(())
     });
     let asking = CommandIntake::new(door_parts.clone(), commands, of_commands);
+    let translated = EventIntake::new(door_parts, events, of_events, limits);
     let door = Door {
-        events: ingest::router(EventIntake::new(door_parts, events, of_events, limits)),
+        events: ingest::router(translated.clone()),
+        translated,
         commands: asking,
         stages: view,
         clock: Arc::clone(&world.clock),

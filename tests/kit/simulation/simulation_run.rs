@@ -7,7 +7,7 @@ use std::time::Duration;
 use pd_base::clock::{SharedClock, VirtualClock};
 use pd_domain::user::Channel;
 use pd_pipeline::incidents::Incidents;
-use pd_pipeline::ingest::CommandIntake;
+use pd_pipeline::ingest::{CommandIntake, EventIntake};
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::stage::Handle;
 use tokio::task::AbortHandle;
@@ -85,6 +85,8 @@ pub(super) struct Process {
 #[derive(Clone)]
 pub(super) struct Door {
     pub(super) events: axum::Router,
+    /// The same for other formats.
+    pub(super) translated: EventIntake,
     pub(super) commands: CommandIntake,
     pub(super) stages: StageHandles,
     pub(super) clock: SharedClock,

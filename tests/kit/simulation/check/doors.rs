@@ -158,6 +158,11 @@ impl DoorChecks {
                     *self.decided.entry(key).or_default() += count;
                 }
             }
+            Fact::EventsUnapplied(events) => {
+                for event in events.iter().filter(|it| it.action == EventAction::Trigger) {
+                    *self.decided.entry((event.integration, event.dedup_key.clone())).or_default() += 1;
+                }
+            }
             _ => {}
         }
     }

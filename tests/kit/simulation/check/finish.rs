@@ -36,7 +36,8 @@ impl Checker {
             found.extend(unready_processes(&left));
             found.extend(self.lagging_processes(&left));
         }
-        if self.clocks_are_true {
+        // Late senders do not mean the order in which they send.
+        if self.clocks_are_true && self.mode != Mode::Senders {
             found.extend(self.keys.unexpected_results(self.incidents.state()));
         }
         self.fail_all(trace, found);

@@ -14,6 +14,7 @@ mod outside;
 mod overload_checks;
 mod reports;
 mod restored;
+mod sender_order;
 mod stores;
 mod subscriptions;
 
@@ -47,9 +48,11 @@ use self::outside::Outside;
 use self::overload_checks::OverloadChecks;
 use self::reports::ReportChecks;
 use self::restored::LiveRestore;
+use self::sender_order::OrderChecks;
 use self::subscriptions::SubscriptionChecks;
 use super::Tally;
 use super::installation::installation;
+use super::late_senders::StateChange;
 use super::monitoring::Attempt;
 use super::plan::{Mode, Plan};
 use super::process::short_id;
@@ -77,6 +80,7 @@ pub(super) struct Checker {
     doors: DoorChecks,
     rules: IncidentChecks,
     keys: KeyChecks,
+    order: OrderChecks,
     messages: MessageChecks,
     controls: OverloadChecks,
     answers: AnswerChecks,
@@ -102,6 +106,7 @@ impl Checker {
             doors: DoorChecks::new(doors.handle(CHECKER)),
             rules: IncidentChecks::default(),
             keys: KeyChecks::default(),
+            order: OrderChecks::default(),
             messages: MessageChecks::default(),
             controls: OverloadChecks::default(),
             answers: AnswerChecks::default(),
@@ -211,6 +216,7 @@ impl Checker {
             found.extend(self.rules.check_fact(state, fact));
             self.doors.decided(state, fact);
             self.keys.decided(state, fact, seq);
+            self.order.record_fact(state, fact);
             match fact {
                 Fact::UserPaged(page) => {
                     self.messages.paged(page);
@@ -232,6 +238,10 @@ impl Checker {
         self.keys.record_open_alerts(self.incidents.state(), seq);
         for (marker, address) in self.doors.take_passed_events() {
             self.keys.record_consumed(&marker, address, seq);
+            self.order.record_consumed(&marker);
+        }
+        if self.clocks_are_true {
+            found.extend(self.order.contradictions(self.incidents.state()));
         }
         self.incidents.advance(entry, body.cursors, &body.dropped);
         self.fail_all(trace, found.into_iter().map(|what| format!("incidents {seq}: {what}")).collect());
@@ -271,6 +281,11 @@ impl Checker {
             return trace.log(machine_name(machine), "stopped", || format!("has a stage stopped: {error}"));
         }
         self.fail(trace, format!("a stage has stopped on {}: {error}", machine_name(machine)));
+    }
+
+    /// A sender begins an attempt to report this change.
+    pub(super) fn record_change(&mut self, marker: &str, change: StateChange) {
+        self.order.sent.insert(marker.to_owned(), change);
     }
 
     /// A sender has finished an attempt to send an event.

@@ -1,0 +1,77 @@
+//! Senders that give their events an order and deliver them in another: late, twice, and at once by several doors.
+
+use std::sync::Arc;
+
+use pd_domain::directions::Directions;
+use pd_domain::event::EventAction;
+use pd_domain::sender_order::SenderOrder;
+use pd_domain::service::RoutingKey;
+use pd_pipeline::ingest::{Content, Translated};
+use tokio::time::timeout;
+
+use super::installation::{START, installation};
+use super::monitoring::{ATTEMPTS_MAX, Attempt, RESPONSE_TIMEOUT, event_body};
+use super::rng::Rng;
+use super::simulation_run::SimulationRun;
+
+/// A change of what a sender watches.
+#[derive(Clone)]
+pub(super) struct StateChange {
+    pub(super) routing_key: RoutingKey,
+    pub(super) dedup_key: String,
+    /// Counts the changes of this key.
+    pub(super) number: u64,
+    pub(super) action: EventAction,
+    order: SenderOrder,
+}
+
+/// Each sender has one dedup key, and one kind of order.
+pub(super) async fn send_events(town: Arc<SimulationRun>, sender: usize) {
+    let chance = town.chance.fork();
+    let (routing_key, kind) = (*chance.pick(&installation(town.plan.mode).keys), chance.below(3));
+    let mut start = START;
+    for number in 0.. {
+        town.clock.sleep(chance.millis(10, 20) + chance.duration_around(town.plan.event_pause)).await;
+        if town.elapsed() >= town.plan.events_until || town.has_failed() {
+            return;
+        }
+        let (now, is_over) = (START.plus(town.elapsed()), number % 2 == 1);
+        start = if is_over { start } else { now };
+        let order = match kind {
+            0 => SenderOrder::Period { start, end: is_over.then_some(now) },
+            1 => SenderOrder::Changed(now),
+            _ => SenderOrder::Numbered(number, 1),
+        };
+        let action = if is_over { EventAction::Resolve } else { EventAction::Trigger };
+        let change = StateChange { routing_key, dedup_key: format!("s{sender}"), number, action, order };
+        for copy in 0..=chance.below(2) {
+            tokio::spawn(deliver(Arc::clone(&town), chance.fork(), change.clone(), copy));
+        }
+    }
+}
+
+async fn deliver(town: Arc<SimulationRun>, chance: Rng, change: StateChange, copy: u64) {
+    let mut pause = chance.millis(1, if chance.permille(400) { 40_000 } else { 100 });
+    for attempt in 0..ATTEMPTS_MAX {
+        town.clock.sleep(std::mem::replace(&mut pause, chance.millis(200, 4000))).await;
+        let Some((_, door)) = town.random_door(&chance) else { continue };
+        let StateChange { routing_key, ref dedup_key, number, action, order } = change;
+        let marker = format!("{dedup_key}.{number}.{copy}.{attempt}");
+        town.trace.log(dedup_key, &marker, || format!("sends {action:?} {order:?} ({marker})"));
+        town.check(|check, _| check.record_change(&marker, change.clone()));
+        let body = event_body(routing_key, action.as_str(), dedup_key, &marker).into_bytes();
+        let directions = Arc::new(Directions { order: Some(order), ..Directions::default() });
+        let event =
+            Translated { key: routing_key, sent_as: None, content: Content::Event(body, Some(directions)) };
+        let started_at = town.elapsed();
+        let answer =
+            timeout(RESPONSE_TIMEOUT, door.gate.within(door.translated.accept_all("webhook", vec![event])));
+        let accepted = matches!(answer.await, Ok(Some(Ok(_))));
+        let (dedup_key, ended_at) = (dedup_key.clone(), town.elapsed());
+        let tried = Attempt { routing_key, dedup_key, action, marker, started_at, ended_at, accepted };
+        town.check(|check, trace| check.check_attempt(trace, tried));
+        if accepted {
+            return;
+        }
+    }
+}
