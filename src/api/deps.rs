@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use axum::Router;
 use pd_base::clock::SharedClock;
 use pd_base::ids::SharedIds;
+use pd_base::time::Timestamp;
 use pd_channels::answers::Callbacks;
 use pd_domain::command::{Actor, CommandResult, Operation};
 use pd_domain::event::EventAddress;
@@ -153,6 +154,9 @@ pub trait Senders: Send + Sync + 'static {
     /// What came to this process after the arrival with this id.
     fn arrivals(&self, after: u64) -> Vec<Arrival>;
 
+    /// The same since a time, with what had no effect on any process; without what is for other services.
+    fn arrivals_since(&self, since: Timestamp, service: Option<&str>) -> Vec<Arrival>;
+
     /// Returns once the mail's events are durable.
     async fn accept_mail(
         &self,
@@ -167,6 +171,10 @@ pub trait Senders: Send + Sync + 'static {
 impl Senders for Inbound {
     fn arrivals(&self, after: u64) -> Vec<Arrival> {
         self.intake().arrivals(after)
+    }
+
+    fn arrivals_since(&self, since: Timestamp, service: Option<&str>) -> Vec<Arrival> {
+        self.intake().arrivals_since(since, service)
     }
 
     async fn accept_mail(

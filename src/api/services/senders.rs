@@ -21,6 +21,9 @@ pub(crate) fn routes() -> Routes {
 }
 
 async fn arrivals(cx: RequestContext) -> Reply {
+    if let Some(since) = cx.query.time("since")? {
+        return reply::many(cx.deps().senders.arrivals_since(since, cx.query.get("service")));
+    }
     let after = cx.query.parse_all("after", "the id of an arrival")?.pop();
     reply::many(cx.deps().senders.arrivals(after.unwrap_or_default()))
 }

@@ -1,16 +1,19 @@
-//! What came to this process lately, and what became of it. It is kept in memory only: a refusal must not cost a write.
+//! What came to this process lately, and what became of it. It is kept in memory, since a refusal must not cost a write.
+//! The state has what any process has accepted and what had no effect.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
+use pd_domain::directions::Ignored;
 use pd_domain::event::{DedupKey, EventAction, EventAddress, ellipsis};
 use pd_domain::id::{IncidentNumber, IntegrationId};
 use pd_domain::incident::{Alert, Incident};
 use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
+use pd_domain::unapplied::{Reason, Unapplied};
 use pd_wire::rest::integration as wire;
 use uuid::Uuid;
 
@@ -21,7 +24,9 @@ pub(super) const VIA_EVENTS: &str = "events";
 pub(super) const VIA_HEARTBEAT: &str = "heartbeat";
 
 const ARRIVALS_MAX: usize = 1_000;
-const TEXT_CHARS_MAX: usize = 400;
+/// Of the arrivals since some time, the newest so many are listed.
+const LISTED_MAX: usize = 5_000;
+pub(super) const TEXT_CHARS_MAX: usize = 400;
 /// An arrival is listed once it is decided, or after this time.
 const UNDECIDED_FOR: Duration = Duration::from_secs(3);
 /// So many of the newest alerts are searched for an event whose dedup key a rule has changed.
@@ -50,6 +55,9 @@ pub(super) enum Stored {
     },
     Change(Arc<str>),
     Ping,
+    Ignored(Ignored),
+    /// An event that its sender has not sent as such. It is not listed.
+    Implied,
 }
 
 impl Stored {
@@ -84,7 +92,9 @@ pub(super) struct Arrivals {
 
 impl Arrivals {
     pub(super) fn stored(&self, at: Timestamp, origin: Origin, written: Written, what: Stored) {
-        self.push(at, origin, Outcome::Stored(written, what));
+        if !matches!(what, Stored::Implied) {
+            self.push(at, origin, Outcome::Stored(written, what));
+        }
         let mut last = self.written.lock();
         if last.is_none_or(|last| last.door != written.door || last.seq < written.seq) {
             *last = Some(written);
@@ -112,7 +122,7 @@ impl EventIntake {
         self.report(origin, status, "", &reason.text());
     }
 
-    /// Reports something that was understood and needs nothing done.
+    /// Reports something that needs nothing done, and is for no integration. See also [`Self::accept_ignored`].
     pub fn ignored(&self, origin: Origin, about: &str, why: &str) {
         self.report(origin, "ignored", about, why);
     }
@@ -132,12 +142,77 @@ impl EventIntake {
         let new: Vec<_> =
             self.arrivals.latest.lock().iter().filter(|it| it.number > after).cloned().collect();
         let now = self.deps.clock.now();
-        let listed = new.iter().map_while(|it| {
-            let waits = matches!(it.outcome, Outcome::Stored(written, _) if !self.is_decided(written));
-            (!waits || now.since(it.at) >= UNDECIDED_FOR).then(|| describe(&self.state(), it, waits))
-        });
-        listed.collect()
+        new.iter().map_while(|it| self.describe(it, now)).collect()
     }
+
+    /// What came to this process since then, and what had no effect on any process, oldest first. What is for another service
+    /// than this one is left out.
+    pub fn arrivals_since(&self, since: Timestamp, service: Option<&str>) -> Vec<wire::Arrival> {
+        let (state, now) = (self.state(), self.deps.clock.now());
+        let own: Vec<_> = self.arrivals.latest.lock().iter().filter(|it| it.at >= since).cloned().collect();
+        let written = own.iter().filter_map(|it| match it.outcome {
+            Outcome::Stored(written, _) => Some(address(written)),
+            Outcome::Other { .. } => None,
+        });
+        let known: BTreeSet<_> = written.collect();
+        let is_wanted = |it: &&Arc<Unapplied>| {
+            let is_for =
+                |name: &str| state.integration(it.integration).is_some_and(|(it, _)| *it.name == *name);
+            it.accepted_at >= since && !known.contains(&it.address) && service.is_none_or(is_for)
+        };
+        let mut stored: Vec<_> = state.unapplied.iter().filter(is_wanted).collect();
+        stored.sort_by_key(|it| (it.accepted_at, it.address));
+        let stored = stored
+            .iter()
+            .rev()
+            .take(LISTED_MAX)
+            .rev()
+            .map(|it| (it.accepted_at, describe_unapplied(&state, it)));
+        let own = own.iter().map_while(|it| Some((it.at, self.describe(it, now)?)));
+        let own = own
+            .filter(|(_, it)| service.is_none() || it.service.is_none() || it.service.as_deref() == service);
+        let mut all: Vec<_> = stored.chain(own).collect();
+        all.sort_by_key(|(at, _)| *at);
+        all.drain(all.len().saturating_sub(LISTED_MAX)..).map(|(_, it)| it).collect()
+    }
+
+    /// `None`: its result is to be waited for.
+    fn describe(&self, it: &Arrival, now: Timestamp) -> Option<wire::Arrival> {
+        let waits = matches!(it.outcome, Outcome::Stored(written, _) if !self.is_decided(written));
+        (!waits || now.since(it.at) >= UNDECIDED_FOR).then(|| describe(&self.state(), it, waits))
+    }
+}
+
+fn address(written: Written) -> EventAddress {
+    EventAddress { door: written.door, seq: written.seq.0, index: written.index }
+}
+
+fn describe_unapplied(state: &State, it: &Unapplied) -> wire::Arrival {
+    let target = state.integration(it.integration);
+    let summary = it.summary.as_deref().unwrap_or(it.dedup_key.as_str());
+    let is_ignored = matches!(it.reason, Reason::Ignored(_));
+    wire::Arrival {
+        id: it.address.to_string(),
+        at: it.accepted_at.to_iso(),
+        via: target.map(|(_, it)| it.sender().name().to_owned()).unwrap_or_default(),
+        service: target.map(|(service, _)| service.name.to_string()),
+        integration: target.map(|(_, it)| it.name.to_string()),
+        status: if is_ignored { "ignored" } else { "accepted" }.to_owned(),
+        summary: if is_ignored { summary.to_owned() } else { format!("{}: {summary}", it.action.as_str()) },
+        result: reason_text(it),
+    }
+}
+
+fn reason_text(it: &Unapplied) -> String {
+    let reason = match &it.reason {
+        Reason::Ignored(why) => why.to_string(),
+        Reason::Dropped(rule) => format!("dropped by the {rule}"),
+        Reason::ServiceDisabled => "the service is disabled".to_owned(),
+        Reason::NoOpenAlert => "no open alert has this dedup key".to_owned(),
+        Reason::Outdated => "outdated: a later event of this alert came first".to_owned(),
+        Reason::Retry => "a repetition: it came before with the same id".to_owned(),
+    };
+    if it.more == 0 { reason } else { format!("{reason}; {} more are not listed", it.more) }
 }
 
 fn describe(state: &State, arrival: &Arrival, waits: bool) -> wire::Arrival {
@@ -147,7 +222,8 @@ fn describe(state: &State, arrival: &Arrival, waits: bool) -> wire::Arrival {
     let (status, (about, result)) = match &arrival.outcome {
         Outcome::Other { status, about, result } => (*status, (about.to_string(), result.to_string())),
         Outcome::Stored(written, what) => {
-            ("accepted", effect(state, target.map(|(_, it)| it.id), (*written, arrival.at), what))
+            let status = if matches!(what, Stored::Ignored(_)) { "ignored" } else { "accepted" };
+            (status, effect(state, target.map(|(_, it)| it.id), (*written, arrival.at), what))
         }
     };
     wire::Arrival {
@@ -169,12 +245,12 @@ fn effect(
     (written, at): (Written, Timestamp),
     what: &Stored,
 ) -> (String, String) {
-    let address = EventAddress { door: written.door, seq: written.seq.0, index: written.index };
+    let address = address(written);
     let standing = |(incident, alert): (&Arc<Incident>, &Alert)| {
         let is_first = match what {
             // An edit replaces the first event.
             Stored::Request { action, .. } => &**action == "Create" && alert.created_at == at,
-            Stored::Event { .. } | Stored::Change(_) | Stored::Ping => alert.first == address,
+            _ => alert.first == address,
         };
         let did = match (is_first, incident.alerts.first() == Some(alert)) {
             (true, true) => "opened",
@@ -186,6 +262,8 @@ fn effect(
         format!("{did} #{}, now {status}", incident.number)
     };
     match what {
+        Stored::Ignored(Ignored { about, why }) => (about.to_string(), why.to_string()),
+        Stored::Implied => Default::default(),
         Stored::Ping => ("ping".to_owned(), "recorded".to_owned()),
         Stored::Change(summary) => (format!("change: {summary}"), "recorded".to_owned()),
         Stored::Request { id, action, about } => {
@@ -200,9 +278,12 @@ fn effect(
                 EventAction::Trigger => "no alert has it: dropped by a rule, service disabled, or archived",
                 EventAction::Acknowledge | EventAction::Resolve => "no alert has this dedup key",
             };
-            let alert = integration.and_then(|it| find_alert(state, it, key, address));
             let about = format!("{}: {}", action.as_str(), summary.as_deref().unwrap_or(key.as_str()));
-            (about, alert.map_or_else(|| none.to_owned(), standing))
+            let result = integration.and_then(|it| {
+                let unapplied = state.unapplied.at(it, address).map(|it| reason_text(it));
+                unapplied.or_else(|| find_alert(state, it, key, address).map(standing))
+            });
+            (about, result.unwrap_or_else(|| none.to_owned()))
         }
     }
 }

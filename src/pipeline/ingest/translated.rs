@@ -7,13 +7,14 @@ use http::StatusCode;
 use pd_base::clock::within;
 use pd_base::time::Timestamp;
 use pd_domain::change_event::ChangeReport;
-use pd_domain::directions::Directions;
+use pd_domain::directions::{Directions, Ignored};
+use pd_domain::event::ellipsis;
 use pd_domain::format;
 use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
 use pd_store::journal::{ENTRY_BYTES_MAX, JournalName};
 
-use super::arrivals::{Origin, Stored};
+use super::arrivals::{Origin, Stored, TEXT_CHARS_MAX};
 use super::events::{hashed_id, invalid};
 use super::{EventIntake, IngestError, RejectReason, Written};
 use crate::door::{self, Head};
@@ -22,6 +23,8 @@ use crate::door::{self, Head};
 const DECISION_TIMEOUT: Duration = Duration::from_secs(5);
 /// An input without an effect changes no state, so waiting for a change is not enough.
 const DECISION_POLL: Duration = Duration::from_millis(20);
+/// Carries what is ignored through the door.
+const NO_EVENT: &[u8] = br#"{"event_action":"resolve","dedup_key":"pd/ignored"}"#;
 
 #[derive(Clone, Debug)]
 pub struct Translated {
@@ -36,6 +39,11 @@ pub enum Content {
     /// Events v2, without a routing key.
     Event(Vec<u8>, Option<Arc<Directions>>),
     Change(ChangeReport),
+    /// No alarm. It is stored, so that it can be found.
+    Ignored {
+        about: String,
+        why: String,
+    },
 }
 
 impl EventIntake {
@@ -74,9 +82,16 @@ impl EventIntake {
     pub async fn accept_all(
         &self,
         via: &'static str,
-        all: Vec<Translated>,
+        mut all: Vec<Translated>,
     ) -> Result<Vec<String>, RejectReason> {
         self.check_open()?;
+        if self.deps.state.borrow().format < format::SENDER_ORDER {
+            all.retain(|it| {
+                let Content::Ignored { about, why } = &it.content else { return true };
+                self.ignored(Origin { via, key: Some(it.key) }, about, why);
+                false
+            });
+        }
         let Some(sender) = all.first().map(|it| self.sender(it.key)) else { return Ok(Vec::new()) };
         let (mut records, mut stored, mut names) = (Vec::new(), Vec::new(), Vec::new());
         for it in all {
@@ -97,6 +112,18 @@ impl EventIntake {
             self.arrivals.stored(at, origin, Written { index, ..first }, what);
         }
         Ok(names)
+    }
+
+    /// Stores that something came for an integration and is no alarm.
+    pub async fn accept_ignored(
+        &self,
+        via: &'static str,
+        key: RoutingKey,
+        about: &str,
+        why: &str,
+    ) -> Result<(), RejectReason> {
+        let content = Content::Ignored { about: about.to_owned(), why: why.to_owned() };
+        self.accept_all(via, vec![Translated { key, sent_as: None, content }]).await.map(drop)
     }
 
     fn encode(
@@ -120,13 +147,25 @@ impl EventIntake {
                 door::encode(&head, &body, records);
                 Ok((sent_as.unwrap_or(head.id).to_string(), head.at, Stored::Change(report.summary)))
             }
+            (Content::Ignored { about, why }, _) => {
+                let ignored =
+                    Ignored { about: ellipsis(&about, TEXT_CHARS_MAX), why: ellipsis(&why, TEXT_CHARS_MAX) };
+                let directions = Directions { ignored: Some(ignored.clone()), ..Directions::default() };
+                let head = Head {
+                    directions: Some(Arc::new(directions)),
+                    ..self.new_head(Some(it.key), NO_EVENT.len())
+                };
+                door::encode(&head, NO_EVENT, records);
+                Ok((String::new(), head.at, Stored::Ignored(ignored)))
+            }
             (Content::Event(body, directions), too_old) => {
                 let (parsed, rewritten) = door::read(&body, None, true).map_err(invalid)?;
                 let body = rewritten.as_deref().unwrap_or(&body);
                 let (head, key) = self.head(&parsed, Some(it.key), it.sent_as.as_deref(), body.len());
                 let head = Head { directions: directions.filter(|_| too_old.is_none()), ..head };
                 door::encode(&head, body, records);
-                let what = match head.directions.and_then(|it| it.request.clone()) {
+                let what = match head.directions.as_ref().and_then(|it| it.request.clone()) {
+                    None if head.directions.is_some_and(|it| it.is_implied) => Stored::Implied,
                     Some((id, action)) => Stored::Request {
                         id,
                         action,

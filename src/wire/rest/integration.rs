@@ -59,7 +59,7 @@ pub struct Instructions {
 /// Something that a sender sent, and what became of it.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Arrival {
-    /// A number that grows by one.
+    /// A number that grows by one. What is known only from the stored state has the address of its event instead.
     pub id: String,
     pub at: String,
     /// The endpoint, such as `email`.

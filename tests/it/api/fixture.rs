@@ -466,6 +466,10 @@ struct NoSenders;
 
 #[async_trait::async_trait]
 impl pd_api::deps::Senders for NoSenders {
+    fn arrivals_since(&self, _: Timestamp, _: Option<&str>) -> Vec<pd_wire::rest::integration::Arrival> {
+        Vec::new()
+    }
+
     fn arrivals(&self, _: u64) -> Vec<pd_wire::rest::integration::Arrival> {
         Vec::new()
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pd_base::kind::Kind;
+use pd_base::time::Timestamp;
 use pd_client::{Request, Typed};
 use pd_wire::rest::integration::Arrival;
 
@@ -11,6 +12,7 @@ use crate::incidents::follow;
 use crate::lookup;
 use crate::output::{Cell, Column, column, shrinking};
 use crate::session::Session;
+use crate::time_args::{Direction, ZoneArgs};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// So many earlier arrivals are shown at the start.
@@ -18,9 +20,12 @@ const EARLIER: usize = 20;
 
 /// Print what senders send, and what becomes of it
 ///
-/// Refusals are shown, too. Each node knows what came to itself since its start.
+/// Refusals are shown, too. Each node knows what came to itself since its start. With `--since`, it also shows what any
+/// node has accepted that had no effect on an alert, with the reason.
 #[derive(Debug, clap::Args)]
-#[command(after_long_help = "Examples:\n  $ pd integration watch\n  $ pd integration watch shop --once")]
+#[command(
+    after_long_help = "Examples:\n  $ pd integration watch\n  $ pd integration watch shop --once\n  $ pd integration watch --since 2d --once"
+)]
 pub(super) struct Args {
     /// Leave out what is for other services
     #[arg(value_name = "SERVICE")]
@@ -28,6 +33,11 @@ pub(super) struct Args {
     /// Print the latest arrivals and exit
     #[arg(long)]
     once: bool,
+    /// Begin at this time (`monday 9:00`) or this long ago (2d)
+    #[arg(long, value_name = "TIME")]
+    since: Option<String>,
+    #[command(flatten)]
+    clock: ZoneArgs,
 }
 
 const COLUMNS: [Column<Arrival>; 7] = [
@@ -41,6 +51,8 @@ const COLUMNS: [Column<Arrival>; 7] = [
 ];
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let clock = args.clock.clock(session.now())?;
+    let since = args.since.as_deref().map(|typed| clock.parse(typed, Direction::Back)).transpose()?;
     let client = session.client().await?;
     let service = match &args.service {
         Some(name) => lookup::find(&client, Kind::Service, name).await?.into_inner().name,
@@ -48,19 +60,28 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     };
     // What has a wrong key is for no service, and is what people look for.
     let is_wanted = |it: &&Typed<Arrival>| service.is_none() || it.service.is_none() || it.service == service;
-    let number = |it: &Typed<Arrival>| it.id.parse::<u64>().unwrap_or_default();
-    let mut last: Option<u64> = None;
+    let number = |it: &Typed<Arrival>| it.id.parse::<u64>().ok();
+    let (mut last, mut is_following) = (None::<u64>, false);
     loop {
-        let request = Request::get("/arrivals").with("after", last.unwrap_or_default().to_string());
+        let mut request = Request::get("/arrivals").with("after", last.unwrap_or_default().to_string());
+        if let Some(since) = since.filter(|_| last.is_none()) {
+            request = request.with("since", since.to_iso_millis());
+            request = service.iter().fold(request, |request, name| request.with("service", name));
+        }
         let new = client.many::<Arrival>(&request).await?;
-        let mut shown: Vec<_> = new.iter().filter(is_wanted).cloned().collect();
+        let is_new = |it: &&Typed<Arrival>| {
+            since.is_none_or(|since| Timestamp::parse(&it.at) >= Some(since.whole_second()))
+        };
+        let mut shown: Vec<_> = new.iter().filter(is_wanted).filter(is_new).cloned().collect();
         match last {
             None if args.once => return session.list("arrival", &shown, &COLUMNS, "nothing has come yet"),
             None => {
-                shown.drain(..shown.len().saturating_sub(EARLIER));
+                if since.is_none() {
+                    shown.drain(..shown.len().saturating_sub(EARLIER));
+                }
                 session.out.note("watching what comes in; Ctrl-C ends it");
             }
-            Some(last) if last > 0 && new.first().map(number) > Some(last + 1) => {
+            Some(last) if is_following && new.first().and_then(number) > Some(last + 1) => {
                 session.out.warn("some arrivals are not shown: too many came, or the server was restarted")
             }
             Some(_) => {}
@@ -69,7 +90,9 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             let now = session.now();
             session.out.print_item("arrival", it, &COLUMNS, now)?;
         }
-        last = new.last().map(number).or(last).or(Some(0));
+        // The answer to `since` leaves out other services, so its last number may not be the latest.
+        is_following |= !new.is_empty() && (since.is_none() || last.is_some());
+        last = new.iter().filter_map(number).max().or(last).or(Some(0));
         session.clock().sleep(POLL_INTERVAL).await;
     }
 }
