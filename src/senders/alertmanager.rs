@@ -1,11 +1,22 @@
 //! Alertmanager's webhook, version 4: a group of alerts, each with its own status and fingerprint.
 
+use std::collections::BTreeMap;
+
+use pd_base::time::Timestamp;
+use pd_domain::event::{EventAction, Severity};
+use pd_domain::sender_order::SenderOrder;
 use pd_pipeline::door::lenient;
 use serde_json::Value;
 
-use super::event::left_out;
 use super::json::{first_text, links, pick, text};
+use super::translation::Group;
 use super::{NewEvent, Translation};
+
+/// Labels that say what is affected, the best first.
+const SOURCES: [&str; 10] =
+    ["instance", "host", "pod", "node", "hostname", "nodename", "server", "container", "service", "job"];
+/// So many labels are added to a title that others have, too.
+const TITLE_LABELS_MAX: usize = 4;
 
 pub(super) fn translate(body: &Value) -> Option<Translation> {
     group(body, "Alertmanager", |_, _| {})
@@ -19,16 +30,53 @@ pub(super) fn group(
 ) -> Option<Translation> {
     let alerts =
         body["alerts"].as_array().filter(|all| all.first().is_some_and(|it| it["labels"].is_object()))?;
-    let events = alerts.iter().map(|given| {
+    let (mut translation, mut labels) = (Translation::default(), Vec::new());
+    for given in alerts {
         let mut event = alert(given, client);
+        if let Some(why) = no_alarm(given).filter(|_| event.action == EventAction::Trigger) {
+            translation.ignore(&event.class, why);
+            continue;
+        }
+        event.details.extend(pick(body, &["receiver"]));
         extend(&mut event, given);
-        event
-    });
-    let truncated = body["truncatedAlerts"].as_u64().filter(|count| *count > 0);
-    let is_over = body["status"] == "resolved";
-    Some(Translation::of(
-        events.chain(truncated.map(|count| left_out(client, is_over, &text(&body["groupKey"]), count))),
-    ))
+        translation.push(event);
+        labels.push(&given["labels"]);
+    }
+    tell_apart(&mut translation.events, &labels);
+    // `status` is only about the alerts that `max_alerts` has left; newer versions also say it of all.
+    let reason = text(&body["notification_reason"]);
+    let is_over = body["status"] == "resolved" && matches!(&*reason, "" | "all alerts resolved");
+    if !is_over {
+        translation.left_out.count_triggers(body["truncatedAlerts"].as_u64().unwrap_or_default(), None);
+    }
+    let times = |name: &'static str| alerts.iter().filter_map(move |it| time(&it[name]));
+    let end = times("endsAt").max().filter(|_| is_over);
+    let order = times("startsAt").min().map(|start| SenderOrder::Period { start, end });
+    translation.group = Some(Group { key: text(&body["groupKey"]), is_over, order });
+    Some(translation)
+}
+
+/// For a further part of a body: the first has counted them.
+pub(super) fn forget_truncated(body: &mut Value) {
+    body.as_object_mut().and_then(|fields| fields.remove("truncatedAlerts"));
+}
+
+/// Why one of the two helper alerts of kube-prometheus means nothing here.
+fn no_alarm(alert: &Value) -> Option<&'static str> {
+    match alert["labels"]["alertname"].as_str().filter(|_| alert["labels"]["severity"] == "none")? {
+        "Watchdog" => {
+            Some("it always fires: send it to the URL of `pd heartbeat create`, to be paged when it stops")
+        }
+        "InfoInhibitor" => {
+            Some("it only inhibits other alerts: route it to a receiver without any notification")
+        }
+        _ => None,
+    }
+}
+
+/// `None` also for Go's zero, the year 1.
+fn time(given: &Value) -> Option<Timestamp> {
+    Timestamp::parse(given.as_str()?).filter(|at| *at > Timestamp::EPOCH)
 }
 
 fn alert(alert: &Value, client: &'static str) -> NewEvent {
@@ -36,18 +84,16 @@ fn alert(alert: &Value, client: &'static str) -> NewEvent {
     // Old versions have no fingerprint; it stands for the labels.
     let key =
         Some(text(&alert["fingerprint"])).filter(|it| !it.is_empty()).unwrap_or_else(|| labels.to_string());
-    let source = first_text(["instance", "host", "pod", "node", "service", "job"].map(|name| &labels[name]));
+    let (source, is_over) = (first_text(SOURCES.map(|name| &labels[name])), alert["status"] == "resolved");
     let (class, said) =
         (text(&labels["alertname"]), first_text([&notes["summary"], &notes["title"], &notes["message"]]));
+    let severity = first_text([&labels["severity"], &labels["priority"]]);
+    let end = time(&alert["endsAt"]).filter(|_| is_over);
     NewEvent {
-        summary: match (said.is_empty(), source.is_empty()) {
-            (false, _) => said,
-            (true, false) => format!("{class} on {source}"),
-            (true, true) => class.clone(),
-        },
+        summary: title(&said, &class, &source),
         source,
         class,
-        severity: lenient::severity(&first_text([&labels["severity"], &labels["priority"]])),
+        severity: if severity == "none" { Some(Severity::Info) } else { lenient::severity(&severity) },
         component: text(&labels["job"]),
         group: first_text([&labels["namespace"], &labels["cluster"], &labels["grafana_folder"]]),
         timestamp: text(&alert["startsAt"]),
@@ -58,6 +104,44 @@ fn alert(alert: &Value, client: &'static str) -> NewEvent {
             ("Dashboard", &notes["dashboard_url"]),
             ("Source", &alert["generatorURL"]),
         ]),
-        ..NewEvent::of_state(client, alert["status"] == "resolved", key)
+        ..NewEvent::of_state(client, is_over, key)
+    }
+    .ordered(time(&alert["startsAt"]).map(|start| SenderOrder::Period { start, end }))
+}
+
+/// A text message has little more than the title, so it names what is affected.
+pub(super) fn title(summary: &str, rule: &str, source: &str) -> String {
+    let host = source.rsplit_once(':').map_or(source, |(host, _)| host);
+    match (summary, source) {
+        ("", "") => rule.to_owned(),
+        ("", _) => format!("{rule} on {source}"),
+        _ if summary.contains(host) => summary.to_owned(),
+        _ => format!("{summary} ({source})"),
+    }
+}
+
+/// Adds to equal titles the labels in which their alerts differ.
+fn tell_apart(events: &mut [NewEvent], labels: &[&Value]) {
+    let mut by_title: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+    for (n, event) in events.iter().enumerate() {
+        by_title.entry(event.summary.clone()).or_default().push(n);
+    }
+    for twins in by_title.values().filter(|twins| twins.len() > 1) {
+        let own = |n: &usize| labels[*n].as_object().into_iter().flatten();
+        let mut counts: BTreeMap<_, usize> = BTreeMap::new();
+        twins
+            .iter()
+            .flat_map(own)
+            .for_each(|(name, value)| *counts.entry((name, text(value))).or_default() += 1);
+        for n in twins {
+            let differing = own(n).filter(|(name, value)| counts[&(*name, text(value))] < twins.len());
+            let named: Vec<_> = differing
+                .take(TITLE_LABELS_MAX)
+                .map(|(name, value)| format!("{name}={}", text(value)))
+                .collect();
+            if !named.is_empty() {
+                events[*n].summary += &format!(" [{}]", named.join(", "));
+            }
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Datadog's webhook, whose body its user has to write.
 
 use pd_domain::event::Severity;
+use pd_domain::sender_order::SenderOrder;
 use pd_pipeline::door::lenient;
 use serde_json::Value;
 
@@ -11,12 +12,14 @@ use super::{NewEvent, Translation};
 pub(super) const PAYLOAD: &str = r#"{"alert_cycle_key": "$ALERT_CYCLE_KEY", "aggreg_key": "$AGGREG_KEY", "alert_transition": "$ALERT_TRANSITION",
  "title": "$EVENT_TITLE", "message": "$TEXT_ONLY_MSG", "status": "$ALERT_STATUS", "priority": "$ALERT_PRIORITY",
  "host": "$HOSTNAME", "scope": "$ALERT_SCOPE", "metric": "$ALERT_METRIC", "query": "$ALERT_QUERY",
- "tags": "$TAGS", "link": "$LINK", "snapshot": "$SNAPSHOT"}"#;
+ "tags": "$TAGS", "link": "$LINK", "snapshot": "$SNAPSHOT", "alert_type": "$ALERT_TYPE", "date": "$DATE"}"#;
 
 pub(super) fn translate(body: &Value) -> Option<Translation> {
     let transition = body["alert_transition"].as_str()?.to_lowercase();
     let key = first_text([&body["alert_cycle_key"], &body["aggreg_key"], &body["title"]]);
-    let is_warning = transition.ends_with("warn");
+    // A reminder does not say of which state; its type does.
+    let is_warning =
+        transition.ends_with("warn") || (transition == "renotify" && body["alert_type"] == "warning");
     Some(Translation::of([NewEvent {
         summary: text(&body["title"]),
         source: first_text([&body["host"], &body["scope"]]),
@@ -28,5 +31,7 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         links: links([("Monitor", &body["link"])]),
         images: links([("Graph", &body["snapshot"])]),
         ..NewEvent::of_state("Datadog", transition == "recovered", key)
-    }]))
+    }
+    .ordered(lenient::time(&text(&body["date"])).map(SenderOrder::Changed))
+    .updating_title()]))
 }

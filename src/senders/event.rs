@@ -2,16 +2,18 @@
 
 use pd_base::encoding::truncate_middle;
 use pd_base::time::Timestamp;
+use pd_domain::directions::Directions;
 use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, Severity, ellipsis};
+use pd_domain::sender_order::SenderOrder;
 use pd_pipeline::door::lenient;
 use pd_wire::event::{Enqueue, Image, Link, Payload, Text};
 use serde_json::value::to_raw_value;
 use serde_json::{Map, Value};
 
 /// Maximum size of the events of one request, which must fit into one entry.
-const REQUEST_BYTES_MAX: usize = 900 << 10;
+pub(super) const REQUEST_BYTES_MAX: usize = 900 << 10;
 /// What a door stores beside each event, at most.
-const HEAD_BYTES: usize = 250;
+const HEAD_BYTES: usize = 300;
 
 /// An empty text stands for a missing one.
 #[derive(Clone, PartialEq, Debug)]
@@ -32,6 +34,8 @@ pub struct NewEvent {
     pub images: Vec<(String, String)>,
     /// The sending program.
     pub client: &'static str,
+    /// Such as the sender's own order.
+    pub directions: Directions,
 }
 
 impl NewEvent {
@@ -52,12 +56,30 @@ impl NewEvent {
             links,
             images,
             client,
+            directions: Directions::default(),
         }
     }
 
     /// A trigger, or a resolve once the problem is over.
     pub(super) fn of_state(client: &'static str, is_over: bool, key: String) -> Self {
         Self::new(client, if is_over { EventAction::Resolve } else { EventAction::Trigger }, key)
+    }
+
+    pub(super) fn ordered(mut self, order: Option<SenderOrder>) -> Self {
+        self.directions.order = order;
+        self
+    }
+
+    /// For a summary that says the present state.
+    pub(super) fn updating_title(mut self) -> Self {
+        self.directions.updates_title = true;
+        self
+    }
+
+    /// Ends the alert with this key, if there is one.
+    pub(super) fn implied_resolve(client: &'static str, key: String, order: Option<SenderOrder>) -> Self {
+        let directions = Directions { order, is_implied: true, ..Directions::default() };
+        Self { directions, ..Self::new(client, EventAction::Resolve, key) }
     }
 
     /// As Events v2, without a routing key. A resolve has its payload, too: rules may compute its dedup key from it.
@@ -93,7 +115,7 @@ impl NewEvent {
     }
 
     /// With texts that take about `bytes`.
-    fn shortened(&self, bytes: usize) -> Self {
+    pub(super) fn shortened(&self, bytes: usize) -> Self {
         let cut = |text: &str| ellipsis(text, (bytes / 16).clamp(80, SUMMARY_CHARS_MAX)).to_string();
         let details = serde_json::to_string(&self.details).unwrap_or_default();
         // A character may take six bytes in JSON.
@@ -114,13 +136,13 @@ impl NewEvent {
                 .filter(|(text, url)| text.len() + url.len() < bytes / 8)
                 .cloned()
                 .collect(),
+            directions: self.directions.clone(),
             ..Self::new(self.client, self.action, self.key.clone())
         }
     }
 }
 
-/// Encodes the events of one request, in order, so that they fit into one entry. If they are too large, they lose details.
-/// If they are too many even so, one last alert says how many are missing.
+/// Encodes the first events of one request, as many as fit into one entry. If they are too large, they lose details.
 pub fn encode_all(events: &[NewEvent]) -> Vec<Vec<u8>> {
     let mut bodies: Vec<_> = events.iter().map(NewEvent::encode).collect();
     // A door shortens a single event by itself, and better.
@@ -136,17 +158,8 @@ pub fn encode_all(events: &[NewEvent]) -> Vec<Vec<u8>> {
         used += bodies[n].len() + HEAD_BYTES;
         if used > REQUEST_BYTES_MAX {
             bodies.truncate(n);
-            bodies.push(left_out(event.client, false, "too many alerts", (events.len() - n) as u64).encode());
             break;
         }
     }
     bodies
-}
-
-/// Stands for alerts of a group that are not known one by one.
-pub(super) fn left_out(client: &'static str, is_over: bool, group: &str, count: u64) -> NewEvent {
-    NewEvent {
-        summary: format!("{count} more alerts from {client} did not fit into one request: look there"),
-        ..NewEvent::of_state(client, is_over, format!("left out: {group}"))
-    }
 }

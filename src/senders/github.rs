@@ -3,6 +3,7 @@
 //! The body decides, not the header that names the event: only the body is signed.
 
 use pd_domain::change_event::ChangeReport;
+use pd_domain::sender_order::SenderOrder;
 use serde_json::{Value, json};
 
 use super::json::{first_text, links, pick, text};
@@ -18,7 +19,8 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         change: change(body, &what, url),
         ..Translation::default()
     };
-    Some(if body.get("deployment_status").is_some() {
+    let about = format!("{repository} {}", first_text([&body["workflow_run"]["name"], &body["action"]]));
+    let translation = if body.get("deployment_status").is_some() {
         deployment(body, repository)
     } else if body.get("workflow_run").is_some() && body["action"] == "completed" {
         workflow(&body["workflow_run"], repository, &branch)
@@ -32,7 +34,13 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         changed(format!("released {}", text(&body["release"]["tag_name"])), &body["release"]["html_url"])
     } else {
         Translation::ignored("no finished workflow, deployment, release, or push to the default branch")
-    })
+    };
+    Some(translation.about(about.trim()))
+}
+
+/// Runs and deployments may end in another order than they began.
+fn order(number: &Value, step: &Value) -> Option<SenderOrder> {
+    Some(SenderOrder::Numbered(number.as_u64()?, step.as_u64().unwrap_or(1)))
 }
 
 fn workflow(run: &Value, repository: String, branch: &str) -> Translation {
@@ -52,7 +60,8 @@ fn workflow(run: &Value, repository: String, branch: &str) -> Translation {
         details: pick(run, &["display_title", "conclusion", "head_sha", "run_number"]),
         links: links([("Run", &run["html_url"])]),
         ..NewEvent::of_state(CLIENT, conclusion == "success", key)
-    }])
+    }
+    .ordered(order(&run["run_number"], &run["run_attempt"]))])
 }
 
 fn deployment(body: &Value, repository: String) -> Translation {
@@ -71,7 +80,9 @@ fn deployment(body: &Value, repository: String) -> Translation {
         details: pick(status, &["description"]),
         links: links([("Log", &log)]),
         ..NewEvent::of_state(CLIENT, is_done, key)
-    };
+    }
+    .ordered(order(&deployment["id"], &status["id"]))
+    .updating_title();
     let change = change(body, &format!("deployed {version} to {to}"), &log).filter(|_| is_done);
     Translation { change, ..Translation::of([event]) }
 }

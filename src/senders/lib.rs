@@ -2,7 +2,7 @@
 //! has their endpoints.
 //!
 //! An alarm is never refused over a detail, so a body that is not what its integration expects is read like that of any
-//! webhook.
+//! webhook. Only what a sender says for certain merges, resolves or drops an alarm.
 //!
 //! It knows no store and no REST, and does not decide what becomes of an event.
 
@@ -17,6 +17,9 @@ mod grafana_oncall;
 pub mod inbound;
 pub mod instructions;
 mod json;
+#[cfg(test)]
+mod kinds_tests;
+mod long_list;
 pub mod mail;
 mod opsgenie;
 mod pagerduty;
@@ -24,45 +27,28 @@ mod preview;
 mod sentry;
 mod signature;
 #[cfg(test)]
+mod size_tests;
+mod templates;
+#[cfg(test)]
 pub(crate) mod tests;
+mod translation;
 mod uptime_kuma;
 mod zabbix;
 
 use serde_json::Value;
 
 pub use self::event::{NewEvent, encode_all};
+use self::long_list::LongList;
+use self::templates::{Budget, Templates};
+pub use self::translation::Translation;
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
-use pd_domain::change_event::ChangeReport;
-
-/// What a request means.
-#[derive(Clone, PartialEq, Debug, Default)]
-pub struct Translation {
-    pub events: Vec<NewEvent>,
-    pub change: Option<ChangeReport>,
-    /// Why it means nothing.
-    pub ignored: Option<String>,
-}
-
-impl Translation {
-    fn of(events: impl IntoIterator<Item = NewEvent>) -> Self {
-        let events: Vec<_> = events.into_iter().collect();
-        Self {
-            ignored: events.is_empty().then(|| "it has no alert that counts".to_owned()),
-            events,
-            change: None,
-        }
-    }
-
-    fn ignored(why: impl Into<String>) -> Self {
-        Self { ignored: Some(why.into()), ..Self::default() }
-    }
-}
+use pd_pipeline::door::lenient;
 
 /// The settings of an integration, checked and compiled.
 #[derive(Debug, Default)]
 pub struct Translator {
-    templates: Option<generic::Templates>,
+    templates: Option<Templates>,
     mail: mail::Rules,
 }
 
@@ -71,15 +57,38 @@ impl Translator {
     /// The first setting that is invalid, and what would be right.
     pub fn new(settings: &Settings) -> Result<Self, String> {
         Ok(Self {
-            templates: settings.templates.as_ref().map(generic::Templates::new).transpose()?,
+            templates: settings.templates.as_ref().map(Templates::new).transpose()?,
             mail: mail::Rules::new(settings)?,
         })
     }
 
     /// `body` is from `json::parse_any`.
     pub fn webhook(&self, kind: IntegrationKind, body: &Value) -> Translation {
+        self.webhook_within(kind, body, &mut Budget::default())
+    }
+
+    /// For a list of alerts that `json::parse_any` would turn into a text; `None` for any other body.
+    fn long_webhook(&self, kind: IntegrationKind, body: &[u8], charset: Option<&str>) -> Option<Translation> {
+        let text =
+            lenient::has_too_many_values(body).then(|| pd_base::encoding::decode(body, charset).text)?;
+        let path = self.templates.as_ref().map_or(vec!["alerts"], Templates::path);
+        let list = LongList::find(&text, &path).or_else(|| LongList::find(&text, &[]))?;
+        let (mut all, mut budget) = (Translation::default(), Budget::default());
+        for (n, mut body) in list.parts().enumerate() {
+            if n > 0 {
+                alertmanager::forget_truncated(&mut body);
+            }
+            all.append(
+                self.webhook_within(kind, &body, &mut budget),
+                event::REQUEST_BYTES_MAX / list.items_total(),
+            );
+        }
+        Some(all.or_ignored())
+    }
+
+    fn webhook_within(&self, kind: IntegrationKind, body: &Value, budget: &mut Budget) -> Translation {
         if let Some(templates) = &self.templates {
-            return templates.translate(body);
+            return templates.translate(body, budget);
         }
         let known = match kind {
             IntegrationKind::Alertmanager => alertmanager::translate(body),

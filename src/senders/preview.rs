@@ -5,17 +5,19 @@ use serde_json::{Value, json};
 
 use super::json::parse_any;
 use super::mail::{Collector, Mail};
-use super::{Translation, Translator, encode_all, opsgenie, pagerduty};
+use super::{Translation, Translator, opsgenie, pagerduty};
 
 impl Translator {
     /// An object with `events` in the format of Events v2, `change`, and why it is `ignored`.
     pub fn preview(&self, kind: IntegrationKind, raw: &[u8]) -> Value {
-        let translation = if kind == IntegrationKind::Email {
+        let mut translation = if kind == IntegrationKind::Email {
             let mut kept = Collector::default();
             kept.push(raw);
             let mail = Mail::parse(&kept.finish(), None);
             let event = mail.unwanted(None).map_or_else(|| self.mail(&mail), Err);
             event.map_or_else(Translation::ignored, |(event, _)| Translation::of([event]))
+        } else if let Some(long) = self.long_webhook(kind, raw, None) {
+            long
         } else {
             let body = parse_any(raw, None);
             let is_plain = self.templates.is_none();
@@ -29,8 +31,9 @@ impl Translator {
                 _ => self.webhook(kind, &body),
             }
         };
-        let events: Vec<Value> =
-            encode_all(&translation.events).iter().flat_map(|it| serde_json::from_slice(it)).collect();
+        let bodies = translation.encode();
+        let sent = bodies.iter().zip(&translation.events).filter(|(_, it)| !it.directions.is_implied);
+        let events: Vec<Value> = sent.flat_map(|(body, _)| serde_json::from_slice(body)).collect();
         json!({"events": events, "change": translation.change, "ignored": translation.ignored})
     }
 }

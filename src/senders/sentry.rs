@@ -25,7 +25,8 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     let issue = data.get("event").or(data.get("issue"));
     let Some(issue) = issue.filter(|_| matches!(action, "triggered" | "resolved" | "ignored" | "archived"))
     else {
-        return Some(Translation::ignored(format!("`{action}` comes from no alert rule")));
+        let about = issue.map(|it| text(&it["title"])).unwrap_or_default();
+        return Some(Translation::ignored(format!("`{action}` comes from no alert rule")).about(about));
     };
     let mut details = pick(issue, &["message", "release", "tags"]);
     details.extend(pick(data, &["triggered_rule"]));

@@ -45,7 +45,7 @@ const BODIES: [(&str, [&str; 2], &str); 13] = [
     (
         "azure-monitor",
         ["Fired", "Resolved"],
-        "/subscriptions/1/providers/Microsoft.AlertsManagement/alerts/2|critical|vm-1|CPU above 90 %|0",
+        "/subscriptions/1/providers/Microsoft.AlertsManagement/alerts/2|critical|vm-1|CPU above 90 %|1",
     ),
     ("google-cloud", ["open", "closed"], "0.abc|warning|api|Latency of api is above 2 s|1"),
     ("pingdom", ["DOWN", "UP"], "31|critical|shop.example.org|Shop is down: Timeout|1"),
@@ -55,7 +55,7 @@ pub(super) fn file(path: &str) -> Option<String> {
     std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).ok()
 }
 
-fn body(name: &str) -> String {
+pub(super) fn body(name: &str) -> String {
     file(&format!("tests/senders/{name}.json")).unwrap()
 }
 
@@ -64,7 +64,7 @@ pub(super) fn translator(settings: &str) -> Result<Translator, String> {
 }
 
 /// By the kind or the example file of this name; otherwise the sender is recognised.
-fn translate(name: &str, body: &str) -> Translation {
+pub(super) fn translate(name: &str, body: &str) -> Translation {
     let translator = translator(&file(&format!("docs/senders/{name}.toml")).unwrap_or_default()).unwrap();
     translator.webhook(name.parse().unwrap_or(IntegrationKind::Webhook), &parse_any(body.as_bytes(), None))
 }
@@ -129,7 +129,7 @@ fn any_body_is_an_alarm() {
             "--b\r\nContent-Disposition: form-data; name=\"data\"\r\n\r\n{\"msg\":\"disk\"}\r\n--b--",
             "/disk|-||disk|0",
         ),
-        ("disk full\nfree = 0", "/disk full|-||disk full|0"),
+        ("disk full\nfree = 0", "/disk full\nfree = 0|-||disk full|0"),
         ("", "|-|||0"),
     ] {
         assert_eq!(line(&translate("grafana", body).events[0]), expected, "{body}");
@@ -145,21 +145,6 @@ fn templates_see_the_item_and_the_whole_and_may_fail() {
         events.iter().map(|it| (&*it.summary, it.details.contains_key("template_errors"))).collect();
     assert_eq!(seen, [("disk: 1", false), ("disk: x", true)]);
     assert!(translator("templates.summary = '{{ evnt.a }}'").unwrap_err().contains("did you mean `event`"));
-}
-
-#[test]
-fn large_groups_lose_details_before_alerts() {
-    let mut event = translate("alertmanager", &body("alertmanager")).events.remove(0);
-    event.details.insert("log".to_owned(), "x".repeat(2_000).into());
-    for (count, is_complete) in [(1_500, true), (5_000, false)] {
-        let bodies = encode_all(&vec![event.clone(); count]);
-        assert!(bodies.iter().map(|it| it.len() + 250).sum::<usize>() < 1 << 20);
-        let last = String::from_utf8_lossy(bodies.last().unwrap());
-        assert_eq!(bodies.len() == count, is_complete);
-        assert!(is_complete || last.contains(&format!("{} more alerts", count + 1 - bodies.len())), "{last}");
-    }
-    let truncated = body("alertmanager").replace("\"truncatedAlerts\": 0", "\"truncatedAlerts\": 7");
-    assert!(translate("alertmanager", &truncated).events[2].summary.starts_with("7 more alerts"));
 }
 
 #[test]

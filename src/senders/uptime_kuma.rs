@@ -1,6 +1,8 @@
 //! Uptime Kuma's webhook: a monitor with its latest check, or only a text.
 
+use pd_base::time::Timestamp;
 use pd_domain::event::Severity;
+use pd_domain::sender_order::SenderOrder;
 use serde_json::Value;
 use url::Url;
 
@@ -12,17 +14,13 @@ const CLIENT: &str = "Uptime Kuma";
 pub(super) fn translate(body: &Value) -> Option<Translation> {
     let (check, monitor, said) = (body.get("heartbeat")?, body.get("monitor")?, text(body.get("msg")?));
     if check.is_null() {
-        // A test, or a certificate that expires soon.
-        let event = NewEvent::of_state(CLIENT, false, said.clone());
-        return Some(Translation::of([NewEvent {
-            summary: said,
-            severity: Some(Severity::Warning),
-            ..event
-        }]));
+        return Some(Translation::of([notice(said)]));
     }
     let status = text(&check["status"]);
     if matches!(&*status, "2" | "3") {
-        return Some(Translation::ignored("the monitor is pending or in maintenance"));
+        return Some(
+            Translation::ignored("the monitor is pending or in maintenance").about(text(&monitor["name"])),
+        );
     }
     // A monitor's settings have its passwords, so little of them is kept.
     let url = Url::parse(&text(&monitor["url"])).ok().filter(|url| url.password().is_none());
@@ -38,5 +36,21 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         details: pick(monitor, &["description", "port"]),
         links: links([("Monitored address", &url.map(String::from).into())]),
         ..NewEvent::of_state(CLIENT, status == "1", format!("monitor/{}", text(&monitor["id"])))
-    }]))
+    }
+    .ordered(Timestamp::parse(&text(&check["time"])).map(SenderOrder::Changed))]))
+}
+
+/// A test, or a certificate or a domain that expires soon.
+fn notice(said: String) -> NewEvent {
+    // The warnings differ only in the days that remain.
+    let expiring =
+        said.rsplit_once(" will ").filter(|(_, when)| when.contains("expire") && when.ends_with(" days"));
+    let (key, summary) = match (expiring, said.strip_suffix(" Testing")) {
+        (Some((what, _)), _) => (what.to_owned(), said.clone()),
+        // Without a key, so that each test pages.
+        (None, Some(name)) => (String::new(), format!("Test from {CLIENT}: {name}")),
+        (None, None) => (said.clone(), said.clone()),
+    };
+    NewEvent { summary, severity: Some(Severity::Warning), ..NewEvent::of_state(CLIENT, false, key) }
+        .updating_title()
 }

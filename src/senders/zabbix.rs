@@ -1,10 +1,13 @@
 //! A webhook media type of Zabbix, whose script passes its parameters on.
 
 use pd_domain::event::{EventAction, Severity};
+use pd_domain::sender_order::SenderOrder;
 use serde_json::Value;
 
 use super::json::{links, pick, text};
 use super::{NewEvent, Translation};
+
+const CLIENT: &str = "Zabbix";
 
 /// What to enter in Zabbix, besides the parameter `url`.
 pub(super) const PARAMETERS: &str = "\
@@ -34,11 +37,20 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
     body.get("event_value").and(body.get("event_id"))?;
     let field = |name: &str| text(&body[name]);
     let id = field("event_id");
+    // The test of a media type expands no macros.
+    if id == "{EVENT.ID}" {
+        let test = NewEvent::new(CLIENT, EventAction::Trigger, String::new());
+        return Some(Translation::of([NewEvent { summary: format!("Test from {CLIENT}"), ..test }]));
+    }
     let action = match (&*field("event_value"), &*field("update_status"), &*field("ack_status")) {
         ("0", ..) => EventAction::Resolve,
         (_, "1", "Yes") => EventAction::Acknowledge,
         // A comment must not open again what somebody has resolved here.
-        (_, "1", _) => return Some(Translation::ignored("an update that acknowledges nothing")),
+        (_, "1", _) => {
+            return Some(
+                Translation::ignored("an update that acknowledges nothing").about(field("event_name")),
+            );
+        }
         _ => EventAction::Trigger,
     };
     let page = format!(
@@ -58,6 +70,8 @@ pub(super) fn translate(body: &Value) -> Option<Translation> {
         },
         details: pick(body, &["values", "tags", "description"]),
         links: links([("Runbook", &body["trigger_url"]), ("Event", &page.into())]),
-        ..NewEvent::new("Zabbix", action, id)
-    }]))
+        ..NewEvent::new(CLIENT, action, id)
+    }
+    // Each problem has an id of its own, so nothing follows its recovery.
+    .ordered(Some(SenderOrder::Numbered(u64::from(action == EventAction::Resolve), 1)))]))
 }

@@ -1,13 +1,17 @@
 //! The door's tolerance for encodings, broken JSON and other words, for bodies that are not Events v2.
 
+use std::collections::BTreeMap;
+
 use pd_base::encoding;
+use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, EventAction, Severity};
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::{EVENT_BYTES_MAX, event, flat, json, long, normalize, synonyms};
 
 /// A body with more values is shortened before it is parsed: each takes many times its size in memory.
-const VALUES_MAX: usize = 200_000;
+pub const VALUES_MAX: usize = 200_000;
 
 /// Parses JSON in any encoding, repaired if need be.
 ///
@@ -16,12 +20,20 @@ const VALUES_MAX: usize = 200_000;
 pub fn parse(body: &[u8], charset: Option<&str>) -> Result<Value, String> {
     let text = encoding::decode(body, charset).text;
     let text = text.trim_matches(|c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}');
-    if text.len() > VALUES_MAX && memchr::memchr3_iter(b',', b'[', b'{', text.as_bytes()).count() > VALUES_MAX
-    {
+    if has_too_many_values(text.as_bytes()) {
         let short = long::cut(text, EVENT_BYTES_MAX / 2).ok_or("it has too many values")?;
         return repaired(&short);
     }
     serde_json::from_str(text).or_else(|_| repaired(text))
+}
+
+pub fn has_too_many_values(json: &[u8]) -> bool {
+    json.len() > VALUES_MAX && memchr::memchr3_iter(b',', b'[', b'{', json).count() > VALUES_MAX
+}
+
+/// The first fields of an object, with their values unparsed.
+pub fn raw_fields(json: &str) -> Option<BTreeMap<String, &RawValue>> {
+    Some(long::fields(json)?.first)
 }
 
 fn repaired(text: &str) -> Result<Value, String> {
@@ -38,6 +50,11 @@ pub fn severity(word: &str) -> Option<Severity> {
     event::severity(synonyms::severity(word)?)
 }
 
+/// ISO 8601, or seconds or fractions of them since 1970.
+pub fn time(text: &str) -> Option<Timestamp> {
+    normalize::since_1970(text).or_else(|| Timestamp::parse(text))
+}
+
 /// The dedup key that an event with this one gets.
 pub fn dedup_key(key: &str) -> DedupKey {
     DedupKey::new(normalize::shortened(key.to_owned()))
@@ -46,7 +63,8 @@ pub fn dedup_key(key: &str) -> DedupKey {
 /// The fields of an object that probably say what those of an event do; `null` where there is none.
 #[derive(Debug)]
 pub struct UsualFields<'a> {
-    pub action: &'a Value,
+    /// `None`: it does not say, or contradicts itself.
+    pub action: Option<EventAction>,
     pub dedup_key: &'a Value,
     pub summary: &'a Value,
     pub source: &'a Value,
@@ -59,16 +77,19 @@ impl<'a> UsualFields<'a> {
         let plain =
             all.filter(|(_, it)| it.is_number() || it.as_str().is_some_and(|it| !it.trim().is_empty()));
         let fields: Vec<_> = plain.map(|(name, value)| (synonyms::folded(name), value)).collect();
-        let find = |names: &[&str]| {
-            let named = |name: &&str| {
-                fields.iter().find(|(it, _)| it.bytes().eq(name.bytes().filter(|b| *b != b'_')))
-            };
-            names.iter().find_map(named).map_or(&Value::Null, |(_, value)| *value)
+        let named = |name: &&str| {
+            let found = fields.iter().find(|(it, _)| it.bytes().eq(name.bytes().filter(|b| *b != b'_')));
+            found.map(|(_, value)| *value)
         };
+        let find = |names: &[&str]| names.iter().find_map(named).unwrap_or(&Value::Null);
+        let action_in = |name: &&str| action(named(name)?.as_str()?);
+        // A `status` may be that of the delivery, beside a `state` of the problem.
+        let is_contradicted =
+            action_in(&"status").zip(action_in(&"state")).is_some_and(|(one, other)| one != other);
         Self {
-            action: find(synonyms::EVENT_ACTION),
+            action: synonyms::EVENT_ACTION.iter().find_map(action_in).filter(|_| !is_contradicted),
             dedup_key: find(synonyms::DEDUP_KEY),
-            summary: find(synonyms::SUMMARY),
+            summary: synonyms::TITLE.iter().find_map(named).unwrap_or_else(|| find(synonyms::SUMMARY)),
             source: find(synonyms::SOURCE),
             severity: find(synonyms::SEVERITY),
         }

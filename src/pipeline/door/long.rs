@@ -23,14 +23,14 @@ pub(super) fn cut(event: &str, room: usize) -> Option<String> {
     Some(object(&fields.first, room))
 }
 
-struct Fields<'a> {
-    first: BTreeMap<String, &'a RawValue>,
+pub(super) struct Fields<'a> {
+    pub(super) first: BTreeMap<String, &'a RawValue>,
     /// Whether there are more.
     more: bool,
 }
 
 /// The fields of an object, without a copy of their values.
-fn fields(json: &str) -> Option<Fields<'_>> {
+pub(super) fn fields(json: &str) -> Option<Fields<'_>> {
     struct Reader;
     impl<'de> Visitor<'de> for Reader {
         type Value = Fields<'de>;

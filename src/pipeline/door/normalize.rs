@@ -480,7 +480,7 @@ pub(super) fn shortened(key: String) -> String {
 }
 
 /// The time so many seconds, or thousandths, millionths or billionths of them, after 1970; only from 2000 on.
-fn since_1970(text: &str) -> Option<Timestamp> {
+pub(super) fn since_1970(text: &str) -> Option<Timestamp> {
     const YEAR_2000: f64 = 946_684_800.0;
     let mut seconds = text.trim().parse::<f64>().ok().filter(|seconds| seconds.is_finite())?;
     while seconds > YEAR_2000 * 100.0 {

@@ -6,6 +6,8 @@ pub(super) const EVENT_ACTION: &[&str] = &["event_action", "event_type", "action
 pub(super) const DEDUP_KEY: &[&str] = &["dedup_key", "incident_key", "deduplication_key"];
 pub(super) const SUMMARY: &[&str] =
     &["summary", "description", "title", "subject", "message", "text", "msg", "alertname", "name"];
+/// In a webhook, a title names the problem, and a description changes with it.
+pub(super) const TITLE: &[&str] = &["summary", "title", "subject"];
 pub(super) const SOURCE: &[&str] =
     &["source", "host", "hostname", "instance", "node", "server", "device", "machine", "computername"];
 pub(super) const SEVERITY: &[&str] = &["severity", "level", "priority"];

@@ -101,7 +101,10 @@ impl Call<'_> {
             return vec![Verb::HangUp];
         }
         if self.service.disabled {
-            intake.ignored(self.origin, &about, "the service is disabled");
+            if let Err(reason) = intake.accept_ignored(VIA, self.key, &about, "the service is disabled").await
+            {
+                intake.refused(self.origin, &reason);
+            }
             return vec![Verb::Say("Nobody takes calls at this number at present.".to_owned()), Verb::HangUp];
         }
         let has_hung_up = self.fields["CallStatus"] == "completed";

@@ -2,6 +2,7 @@
 //! answers in its sender's way once the door has stored the events.
 
 mod call;
+mod computing;
 mod grafana_oncall;
 pub mod mail;
 mod opsgenie;
@@ -65,12 +66,13 @@ pub struct Inbound {
     amazon: sns::Amazon,
     mail_limits: mail::Limits,
     opsgenie_limits: opsgenie::Limits,
+    turns: computing::Turns,
 }
 
 impl Inbound {
     pub fn new(deps: Deps) -> Arc<Self> {
-        let (translators, amazon, mail_limits, opsgenie_limits) = Default::default();
-        Arc::new(Self { deps, translators, amazon, mail_limits, opsgenie_limits })
+        let (translators, amazon, mail_limits, opsgenie_limits, turns) = Default::default();
+        Arc::new(Self { deps, translators, amazon, mail_limits, opsgenie_limits, turns })
     }
 
     pub fn router(self: &Arc<Self>) -> Router {

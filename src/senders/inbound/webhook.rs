@@ -7,15 +7,20 @@ use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse as _, Response};
 use http::{Method, StatusCode};
 use pd_base::integration::IntegrationKind;
+use pd_domain::directions::Directions;
 use pd_domain::service::RoutingKey;
 use pd_pipeline::ingest::{Content, Origin, RejectReason, Translated, charset};
 use serde_json::{Value, json};
 
 use super::{Inbound, bad_request, delivery_id, event, parse_key};
 use crate::json::{parse_any, text};
-use crate::{Translation, cloudwatch, encode_all, signature};
+use crate::{Translation, Translator, cloudwatch, signature};
 
 pub(super) const VIA: &str = "webhook";
+
+/// Longer bodies may take more than a millisecond, and are translated beside the threads that take events.
+const SHORT_BYTES: usize = 16 << 10;
+const SHORT_WITH_TEMPLATES_BYTES: usize = 1 << 10;
 
 pub(super) async fn receive(
     State(inbound): State<Arc<Inbound>>,
@@ -62,34 +67,63 @@ pub(super) async fn accept(
         signature::check(&secret, &head.headers, &bytes, inbound.deps.clock.now())
             .map_err(|error| RejectReason::invalid(StatusCode::UNAUTHORIZED, error))?;
     }
-    let mut body = parse_any(&bytes, charset(&head.headers).as_deref());
-    let mut sent_as = delivery_id(&head.headers);
+    let (translator, charset) = (inbound.translator(&integration), charset(&head.headers));
+    let is_long =
+        bytes.len() > if translator.templates.is_some() { SHORT_WITH_TEMPLATES_BYTES } else { SHORT_BYTES };
+    let (reader, sent_as) = (Arc::clone(&translator), delivery_id(&head.headers));
+    let read = move || read(&reader, (key, kind), sent_as, &bytes, charset.as_deref());
+    let all = match inbound.compute(integration.id, is_long, read).await? {
+        Read::Translated(_) if kind == IntegrationKind::Cloudwatch => {
+            return Err(bad_request("this is no signed message of SNS: switch off raw message delivery"));
+        }
+        Read::Translated(all) => all,
+        Read::Sns(body) => {
+            inbound.check_sns(&body).await?;
+            if body["Type"] == "SubscriptionConfirmation" {
+                inbound.confirm_subscription(&body).await?;
+                inbound.intake().handled(origin, &text(&body["TopicArn"]), "subscription confirmed");
+                return Ok("Subscription confirmed".to_owned());
+            }
+            let translate =
+                move || encode(key, Some(text(&body["MessageId"])), translator.webhook(kind, &body));
+            inbound.compute(integration.id, is_long, translate).await?
+        }
+    };
+    let answer = match all.first().map(|it| &it.content) {
+        Some(Content::Ignored { why, .. }) => format!("Ignored: {why}"),
+        _ => "Event processed".to_owned(),
+    };
+    inbound.intake().accept_all(VIA, all).await?;
+    Ok(answer)
+}
+
+enum Read {
+    Translated(Vec<Translated>),
+    /// Its signature is still to be checked.
+    Sns(Value),
+}
+
+fn read(
+    translator: &Translator,
+    (key, kind): (RoutingKey, IntegrationKind),
+    sent_as: Option<String>,
+    bytes: &[u8],
+    charset: Option<&str>,
+) -> Read {
+    if let Some(translation) = translator.long_webhook(kind, bytes, charset) {
+        return Read::Translated(encode(key, sent_as, translation));
+    }
+    let mut body = parse_any(bytes, charset);
     if cloudwatch::is_sns(&body) {
         // Nothing else is signed, and the rest would take memory while Amazon is asked.
         body.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, it| it.is_string()));
-        inbound.check_sns(&body).await?;
-        if body["Type"] == "SubscriptionConfirmation" {
-            inbound.confirm_subscription(&body).await?;
-            inbound.intake().handled(origin, &text(&body["TopicArn"]), "subscription confirmed");
-            return Ok("Subscription confirmed".to_owned());
-        }
-        sent_as = Some(text(&body["MessageId"]));
-    } else if kind == IntegrationKind::Cloudwatch {
-        return Err(bad_request("this is no signed message of SNS: switch off raw message delivery"));
+        return Read::Sns(body);
     }
-    let all = if body["event_action"].is_string() && integration.settings.templates.is_none() {
+    Read::Translated(if body["event_action"].is_string() && translator.templates.is_none() {
         vec![event(key, sent_as, without_keys(body), None)]
     } else {
-        let translation = inbound.translator(&integration).webhook(kind, &body);
-        drop(body);
-        if let Some(why) = translation.ignored {
-            inbound.intake().ignored(origin, "", &why);
-            return Ok(format!("Ignored: {why}"));
-        }
-        encode(key, sent_as, translation)
-    };
-    inbound.intake().accept_all(VIA, all).await?;
-    Ok("Event processed".to_owned())
+        encode(key, sent_as, translator.webhook(kind, &body))
+    })
 }
 
 /// An event that is in the format of Events v2 already. Only the key in the path counts.
@@ -102,14 +136,14 @@ fn without_keys(mut event: Value) -> Vec<u8> {
     event.to_string().into_bytes()
 }
 
-fn encode(key: RoutingKey, sent_as: Option<String>, translation: Translation) -> Vec<Translated> {
-    let bodies = encode_all(&translation.events).into_iter().enumerate();
-    let events =
-        bodies.map(|(n, body)| event(key, sent_as.as_ref().map(|id| format!("{n}/{id}")), body, None));
-    let change = translation.change.map(|it| Translated {
-        key,
-        sent_as: sent_as.clone(),
-        content: Content::Change(it),
+/// What is ignored comes last.
+fn encode(key: RoutingKey, sent_as: Option<String>, mut translation: Translation) -> Vec<Translated> {
+    let bodies = translation.encode().into_iter().zip(translation.events).enumerate();
+    let events = bodies.map(|(n, (body, it))| {
+        let directions = Some(it.directions).filter(|it| *it != Directions::default());
+        event(key, sent_as.as_ref().map(|id| format!("{n}/{id}")), body, directions)
     });
-    events.chain(change).collect()
+    let ignored = translation.ignored.map(|why| Content::Ignored { about: translation.ignored_about, why });
+    let others = translation.change.map(Content::Change).into_iter().chain(ignored);
+    events.chain(others.map(|content| Translated { key, sent_as: sent_as.clone(), content })).collect()
 }

@@ -4,6 +4,7 @@
 mod calls;
 mod mail;
 mod opsgenie;
+mod order;
 mod pagerduty;
 mod webhooks;
 

@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 
 use super::{SOON, expect_arrivals, expect_incidents, expect_output, path, post};
 
-fn body(name: &str) -> String {
+pub(super) fn body(name: &str) -> String {
     std::fs::read_to_string(path(&format!("tests/senders/{name}.json"))).unwrap()
 }
 
-fn send(rig: &Rig, key: &str, headers: &str, body: &str) -> u16 {
+pub(super) fn send(rig: &Rig, key: &str, headers: &str, body: &str) -> u16 {
     post(rig, &format!("/integration/{key}/enqueue"), headers, body).status
 }
 
@@ -54,7 +54,8 @@ fn all_alerts_of_a_request_are_stored_or_none() {
     assert!(refused.status == 503 && !refused.header("retry-after").is_empty(), "{refused}");
     disk.recover();
     rig.wait_until("it is accepted", SOON, || send(&rig, &key, "", &group("stored")) == 202);
-    expect_incidents(&rig, &["triggered stored"; 300]);
+    let titles: Vec<_> = (0..300).map(|n| format!("triggered stored [n={n}]")).collect();
+    expect_incidents(&rig, &titles.iter().map(String::as_str).collect::<Vec<_>>());
     expect_arrivals(&rig, &["deferred", "opened #300"]);
 }
 

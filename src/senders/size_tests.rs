@@ -1,0 +1,93 @@
+//! Requests with more alerts than fit into one entry, and templates that would read too much.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use pd_base::integration::IntegrationKind;
+use pd_domain::event::EventAction::{Resolve, Trigger};
+use pd_domain::event::Severity;
+use serde_json::{Value, json};
+
+use super::tests::{body, translator};
+use super::{Translation, Translator};
+
+fn group(count: usize, status: &str) -> Value {
+    let mut group: Value = serde_json::from_str(&body("alertmanager").replace("firing", status)).unwrap();
+    let mut alert = group["alerts"][0].take();
+    let numbered = |n: usize| {
+        (alert["fingerprint"], alert["labels"]["instance"]) =
+            (format!("{n:016x}").into(), format!("db-{n}").into());
+        alert["labels"]["env"] = "prod".into();
+        alert.clone()
+    };
+    group["alerts"] = (0..count).map(numbered).collect();
+    group
+}
+
+/// As it is stored.
+fn encoded(translator: &Translator, body: &Value) -> Translation {
+    let long = translator.long_webhook(IntegrationKind::Webhook, body.to_string().as_bytes(), None);
+    let mut translation = long.unwrap_or_else(|| translator.webhook(IntegrationKind::Webhook, body));
+    let bodies = translation.encode();
+    assert_eq!(bodies.len(), translation.events.len());
+    assert!(bodies.iter().map(|it| it.len() + 300).sum::<usize>() < 1 << 20);
+    translation
+}
+
+#[test]
+fn one_alert_stands_for_the_rest_and_ends_with_its_group() {
+    let plain = Translator::default();
+    assert_eq!(encoded(&plain, &group(1_200, "firing")).events.len(), 1_200, "they lose details first");
+    for count in [2_500, 15_000] {
+        let [mut began, mut ended] =
+            ["firing", "resolved"].map(|status| encoded(&plain, &group(count, status)));
+        let (rest, end) = (began.events.pop().unwrap(), ended.events.pop().unwrap());
+        assert!(began.events.len() > 1_200 && began.events.iter().all(|it| it.key.len() == 16));
+        assert!(
+            rest.summary
+                .starts_with(&format!("{} more alerts from Alertmanager", count - began.events.len()))
+        );
+        assert_eq!((rest.action, rest.severity), (Trigger, Some(Severity::Critical)));
+        assert_eq!((end.action, end.key), (Resolve, rest.key));
+        assert!(
+            ended.events.len() >= began.events.len() && ended.events.iter().all(|it| it.action == Resolve)
+        );
+        assert!(ended.ignored.unwrap().contains("too many at once"));
+    }
+}
+
+#[test]
+fn what_the_sender_has_cut_off_pages_until_all_is_over() {
+    for (status, reason, action) in [
+        ("firing", "", Trigger),
+        ("resolved", "", Resolve),
+        ("resolved", "all alerts resolved", Resolve),
+        ("resolved", "some alerts resolved", Trigger),
+    ] {
+        let mut body = group(2, status);
+        (body["truncatedAlerts"], body["notification_reason"]) = (7.into(), reason.into());
+        let last = encoded(&Translator::default(), &body).events.remove(2);
+        assert_eq!((last.action, last.summary.starts_with("7 more alerts")), (action, action == Trigger));
+    }
+}
+
+#[test]
+fn a_long_list_of_good_news_opens_nothing() {
+    let list = |status: &str| (0..80_000).map(|n| json!({"title": n, "status": status})).collect::<Value>();
+    assert!(encoded(&Translator::default(), &list("ok")).events.iter().all(|it| it.action == Resolve));
+    let nested = translator("templates.each = 'data.list'").unwrap();
+    let events = encoded(&nested, &json!({"data": {"list": list("down")}})).events;
+    assert!(events.last().unwrap().summary.starts_with(&format!("{} more", 80_001 - events.len())));
+}
+
+#[test]
+fn templates_have_one_budget_for_a_request() {
+    let body = json!({"name": "x", "list": (0..10_000).map(|n| json!({"n": n})).collect::<Value>()});
+    let translated = |summary: &str| {
+        let settings =
+            format!("[templates]\neach = 'list'\ndedup_key = '{{{{ event.n }}}}'\nsummary = '{summary}'");
+        encoded(&translator(&settings).unwrap(), &body).events
+    };
+    assert!(translated("{{ group.name }}").len() > 1_500);
+    let events = translated("{{ group.list }}");
+    assert!((100..150).contains(&events.len()), "{}", events.len());
+    assert!(events.last().unwrap().summary.starts_with(&format!("{} more", 10_001 - events.len())));
+}
