@@ -1,5 +1,6 @@
 //! An alert storm through the real program: 5,000 events on 50 services, for 20 people with push, SMS and mail. In the
-//! middle, the provider of push messages stops answering.
+//! middle, the provider of push messages stops answering. Then so many services of one person fail that the cap of text
+//! messages is reached.
 //!
 //! `cargo bench --bench storm` prints what the providers have seen, and fails if a bound is exceeded.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
@@ -25,6 +26,8 @@ const PACE: Duration = Duration::from_millis(500);
 const FIRST_PAGE_MAX: Duration = Duration::from_secs(5);
 /// Until everything must have been mentioned.
 const END: Duration = Duration::from_secs(150);
+/// Beyond the cap, urgent pages wait for so long.
+const CAPPED_WAIT: Duration = Duration::from_secs(300);
 
 struct Providers {
     push: pushover::Server,
@@ -65,7 +68,7 @@ fn main() -> ExitCode {
     let delays = storm(&rig.context().address, &providers);
     let (before, after) = delays.split_at(SERVICES / 2);
     let slowest = |delays: &[Duration]| delays.iter().max().unwrap().as_secs_f64();
-    let (unmentioned, mentioned_twice) = mentions(&rig);
+    let (unmentioned, mentioned_twice) = mentions(&rig, SERVICES * ALERTS);
     let most = |messages: fn(&Providers, usize) -> Vec<String>| {
         (0..PEOPLE).map(|person| messages(&providers, person).len()).max().unwrap() as f64
     };
@@ -81,6 +84,9 @@ fn main() -> ExitCode {
         SERVICES * ALERTS,
         all.len()
     );
+    drop(rig);
+    let capped = beyond_the_cap();
+    println!("{SERVICES} services of one person: {} text messages at once", capped.texts_at_once);
     let mut holds = true;
     for (what, figure, bound) in [
         ("slowest first critical page of a service, s", slowest(before), FIRST_PAGE_MAX.as_secs_f64()),
@@ -93,11 +99,53 @@ fn main() -> ExitCode {
         ("most text messages to a person", most(Providers::texts), cap(Channel::Sms)),
         ("incidents not mentioned to their assignee", unmentioned as f64, 0.0),
         ("repeated messages", (repeated + mentioned_twice) as f64, 0.0),
+        ("at the cap: difference from it", (capped.texts_at_once as f64 - cap(Channel::Sms)).abs(), 0.0),
+        ("at the cap: messages for the rest", capped.texts_later as f64, 1.0),
+        ("at the cap: incidents not mentioned once", capped.not_mentioned_once as f64, 0.0),
     ] {
         println!("{what:<46} {:>6} (at most {bound})", (figure * 100.0).round() / 100.0);
         holds &= figure <= bound;
     }
     if holds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+struct Capped {
+    texts_at_once: usize,
+    /// After `CAPPED_WAIT`.
+    texts_later: usize,
+    not_mentioned_once: usize,
+}
+
+/// Each service's first page is a message of its own, until the cap is reached. The server is another one, since a clock
+/// that can be put forward is slower to read.
+fn beyond_the_cap() -> Capped {
+    let (sms, mut rig) = (twilio::Server::start(), Rig::prepare(""));
+    let settings = sms.config(&rig.secret_file("twilio", twilio::TOKEN));
+    rig.configure(&format!("{settings}callbacks = true\n"));
+    rig.control_clock();
+    rig.up();
+    let mut configuration = configuration();
+    configuration["users"][0]["notification_rules"] = json!([{"urgency": "high", "contact_method": "sms"}]);
+    for service in 0..SERVICES {
+        configuration["services"][service]["escalation_policy"] = "p0".into();
+    }
+    rig.apply(&configuration);
+    let texts = || sms.sent_to(&telephone(0)).len();
+    for service in 0..SERVICES {
+        let event = rig::event(&routing_key(service), "trigger", &format!("s{service:02}"));
+        assert_eq!(rig.post_event(&event).status, 202);
+    }
+    rig.wait_until_idle();
+    let texts_at_once = texts();
+    rig.advance_clock(CAPPED_WAIT);
+    // Timers that have become due fire with the next input.
+    rig.post_event(&rig::event(&routing_key(0), "trigger", "s00"));
+    let (unmentioned, mentioned_twice) = mentions(&rig, SERVICES);
+    Capped {
+        texts_at_once,
+        texts_later: texts() - texts_at_once,
+        not_mentioned_once: unmentioned + mentioned_twice,
+    }
 }
 
 /// For each service, the time from its first critical event until a provider has the page.
@@ -142,7 +190,7 @@ fn storm(address: &str, providers: &Providers) -> Vec<Duration> {
 }
 
 /// By the timelines: the number of incidents that were in no accepted message, and of those in two by the same channel.
-fn mentions(rig: &Rig) -> (usize, usize) {
+fn mentions(rig: &Rig, incidents_total: usize) -> (usize, usize) {
     let mut result = (0, 0);
     poll(END, || {
         poll(Duration::from_secs(5), || false);
@@ -159,8 +207,7 @@ fn mentions(rig: &Rig) -> (usize, usize) {
             }
         }
         let mentioned: BTreeSet<_> = sent.iter().map(|(incident, _)| incident).collect();
-        result =
-            (SERVICES * ALERTS - mentioned.len(), sent.len() - sent.iter().collect::<BTreeSet<_>>().len());
+        result = (incidents_total - mentioned.len(), sent.len() - sent.iter().collect::<BTreeSet<_>>().len());
         result.0 == 0
     });
     result
