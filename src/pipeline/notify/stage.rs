@@ -60,6 +60,12 @@ impl Notify {
     }
 }
 
+/// Each turn of the stage looks at the channels, and most of them have nothing to send.
+fn ready_channels(state: &State) -> impl Iterator<Item = &'static Channel> {
+    let ready: Vec<Channel> = state.ready.keys().map(|(channel, _)| *channel).collect();
+    Channel::ALL.iter().filter(move |channel| ready.contains(channel))
+}
+
 impl Stage for Notify {
     type State = State;
     type Fact = Fact;
@@ -98,7 +104,7 @@ impl Stage for Notify {
             let last_choice = !self.sender.has_provider(*channel);
             Some(Lane { name: channel.name(), due: first.at, head: head(first.id), last_choice })
         };
-        Channel::ALL.iter().filter_map(lane).collect()
+        ready_channels(state).filter_map(lane).collect()
     }
 
     /// The oldest notification that is due on a channel whose circuit is closed, whether there is capacity or not.
@@ -107,7 +113,7 @@ impl Stage for Notify {
             return None;
         }
         let leaves = self.deferred_ids();
-        let sends = Channel::ALL.iter().filter(|channel| self.sender.is_circuit_closed(**channel));
+        let sends = ready_channels(state).filter(|channel| self.sender.is_circuit_closed(**channel));
         sends.filter_map(|channel| Some(state.first_send(*channel, &leaves)?.at)).min()
     }
 
