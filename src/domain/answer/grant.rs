@@ -67,8 +67,12 @@ impl AnswerGrant {
         {
             return Err(Refusal::Expired);
         }
-        let owner = state.users.values().find(|user| user.contact_method(self.contact_method).is_some());
-        owner.ok_or(Refusal::Removed)
+        self.recipient(state).ok_or(Refusal::Removed)
+    }
+
+    /// The same, whether or not it is still valid.
+    pub(super) fn recipient<'a>(&self, state: &'a State) -> Option<&'a Arc<User>> {
+        state.users.values().find(|user| user.contact_method(self.contact_method).is_some())
     }
 }
 

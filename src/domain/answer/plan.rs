@@ -90,7 +90,12 @@ impl<'a> Context<'a> {
     fn earlier_result(&self) -> Option<AnswerResult> {
         let id = self.answer.id.as_ref().filter(|_| !mutants::is(Mutant::AnswerDecidedAgain))?;
         let user = self.methods.first().map(|(user, _)| *user);
-        let writers = self.methods.iter().map(|(user, _)| Some(*user)).chain([None]);
+        // A token may have been valid when it was decided, as before a restore.
+        let former = match &self.answer.from {
+            Writer::Token(grant) if user.is_none() => grant.recipient(self.state).map(|it| it.id),
+            Writer::Token(_) | Writer::Address { .. } => None,
+        };
+        let writers = self.methods.iter().map(|(user, _)| *user).chain(former).map(Some).chain([None]);
         let mut decided = writers.flat_map(|user| self.conversations.answers_of(user));
         if let Some(earlier) = decided.find(|it| it.id.as_ref() == Some(id)) {
             let reply =

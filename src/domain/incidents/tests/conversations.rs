@@ -358,6 +358,7 @@ fn the_right_is_that_of_the_moment() {
 fn nothing_from_before_a_restore_is_answered() {
     check(&[
         ("page a; token 1; restore; mail ack", "OtherEpoch = t"),
+        ("page a; token 1; mail ack; restore; again", "[Acknowledged] [#1]; Repeated = a"),
         ("page a; restore; ann: 4", "NothingSent = t"),
         (
             "page a; restore; page b; token 2; ann: 4; mail resolve",
