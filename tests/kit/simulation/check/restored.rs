@@ -6,6 +6,7 @@ use uuid::Uuid;
 
 use super::Checker;
 use super::journal_observer::ready_result;
+use super::subscriptions::SubscriptionChecks;
 use crate::simulation::process::short_id;
 use crate::simulation::simulation_run::{Process, machine_name};
 use crate::simulation::store_faults::CHECKER;
@@ -84,6 +85,8 @@ impl Checker {
         *self = Self {
             keys,
             messages,
+            // What was on its way may still arrive, with events that the restored stores never had.
+            subscriptions: SubscriptionChecks::default(),
             outside: std::mem::take(&mut self.outside),
             now,
             failures,
