@@ -2,11 +2,11 @@
 //! business.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
 use pd_base::mutants::{self, Mutant};
 use pd_base::mutex::Mutex;
+use pd_base::time::Timestamp;
 use pd_channels::answers::Received;
 use pd_channels::{ContactAddress, check_address};
 use pd_domain::answer::consent::ConsentChange;
@@ -27,13 +27,9 @@ use pd_domain::notify::limits::REPORT_TIMEOUT;
 use pd_pipeline::keyring::Keyring;
 use tokio::sync::watch;
 
+use super::sent::{self, MESSAGE_TIMEOUT, SENDING_MAX};
 use crate::deps::{Commands, SubmitError};
 use crate::sha256_hex;
-
-/// How long an answer or a report waits until the incidents stage knows its message.
-const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// A message that has no receipt so long after its claim will get none.
-const SENDING_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Clone)]
 pub struct Intake {
@@ -200,7 +196,7 @@ impl Intake {
         let answers = self.unrecorded.lock().answers.clone();
         let conversations = match answer.from {
             Writer::Token(_) => Conversations { answers, ..Conversations::default() },
-            Writer::Address { .. } => Conversations { answers, ..Conversations::from_timelines(state) },
+            Writer::Address { .. } => Conversations { answers, ..sent::conversations(state, Timestamp::MIN) },
         };
         let Plan { operation, mut result, is_new } = plan(state, &conversations, answer, self.clock.now());
         let operations = match operation {
@@ -231,8 +227,8 @@ impl Intake {
         self.wait_for_messages().await?;
         let now = self.clock.now();
         let find = |state: &State| {
-            let earlier = (state.format < CONVERSATIONS).then(|| Conversations::from_timelines(state));
-            let recent = earlier.as_ref().unwrap_or(&state.conversations).recent(now, REPORT_TIMEOUT);
+            let conversations = sent::conversations(state, now.minus(REPORT_TIMEOUT));
+            let recent = conversations.recent(now, REPORT_TIMEOUT);
             let named = recent.map(|(_, message)| message).filter(|message| {
                 channels.contains(&message.channel)
                     && message.can_be_answered()

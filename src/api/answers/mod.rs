@@ -1,6 +1,6 @@
 //! Answers to messages. Whatever way they come, each is stored as a command, and `domain` decides what it means.
 //!
-//! - `intake`: stores answers and reports.
+//! - `intake`: stores answers and reports; `sent`: the messages that they are about.
 //! - `callbacks`: requests of providers; `polling`: providers that are asked; `mail`: replies to mails.
 //! - `reply`: a result, in the words for whoever answers; `standing`: how an incident stands.
 //! - `ringing`: messages that ring until somebody answers.
@@ -14,6 +14,7 @@ mod page_content;
 mod polling;
 mod reply;
 mod ringing;
+mod sent;
 mod standing;
 
 pub use intake::{Handled, Intake};

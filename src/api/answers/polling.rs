@@ -9,7 +9,7 @@ use pd_base::backoff::Backoff;
 use pd_base::ids::SharedIds;
 use pd_base::mutants::{self, Mutant};
 use pd_channels::answers::{Awaited, AwaitedMessage, Polled, Received};
-use pd_domain::answer::conversation::{Conversations, Delivery, SentMessage};
+use pd_domain::answer::conversation::{Delivery, SentMessage};
 use pd_domain::answer::poll::PollChange;
 use pd_domain::answer::{AnswerGrant, AnswerResult, Reply};
 use pd_domain::command::{Actor, Operation};
@@ -18,6 +18,7 @@ use pd_domain::notify::limits::REPORT_TIMEOUT;
 use uuid::Uuid;
 
 use super::intake::{Handled, Intake};
+use super::sent;
 
 /// How often a process checks whether the owner still runs; up to as long again at random.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -131,8 +132,7 @@ impl Polling {
     }
 
     fn awaited_messages(&self) -> Vec<AwaitedMessage> {
-        let state = self.intake.state();
-        let earlier = (state.format < CONVERSATIONS).then(|| Conversations::from_timelines(&state));
+        let (state, now) = (self.intake.state(), self.intake.clock.now());
         let awaited = |(_, message): (_, &SentMessage)| {
             let Delivery::Accepted(receipt) = &message.delivery else { return None };
             let (channel, sent_at) = (message.channel, message.at);
@@ -141,9 +141,8 @@ impl Polling {
                 .then(|| self.intake.keyring.sign_answer(&grant))?;
             Some(AwaitedMessage { channel, receipt: Arc::clone(receipt), token, sent_at })
         };
-        let all = earlier.as_ref().unwrap_or(&state.conversations);
         let time = if mutants::is(Mutant::ReportsNotAwaited) { 10 * LOOK_EVERY } else { REPORT_TIMEOUT };
-        all.recent(self.intake.clock.now(), time).filter_map(awaited).collect()
+        sent::conversations(&state, now.minus(time)).recent(now, time).filter_map(awaited).collect()
     }
 
     /// Returns false if one could not be stored that the provider returns again.

@@ -12,14 +12,14 @@ use pd_base::clock::within;
 use pd_base::time::Timestamp;
 use pd_channels::answers::{RingingMessage, Rings, Silence};
 use pd_domain::answer::AnswerGrant;
-use pd_domain::answer::conversation::{About, Conversations, Delivery, SentMessage};
+use pd_domain::answer::conversation::{About, Delivery, SentMessage};
 use pd_domain::channel::Channel;
-use pd_domain::format::CONVERSATIONS;
 use pd_domain::id::{LongId, UserId};
 use pd_domain::incident::{Agent, Incident, LogEntry, LogEntryKind, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::notify::limits::CLOCK_SKEW_MAX;
 
+use super::sent::{self, SENDING_MAX};
 use crate::deps::Deps;
 
 /// Changes of the state within this time are looked at together.
@@ -31,8 +31,6 @@ const SILENCED_MAX: usize = 20;
 /// Pauses after the provider has not confirmed.
 const RETRY_MIN: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(60);
-/// So long after its claim, a message has reached its provider or never will.
-const SENDING_MAX: Duration = Duration::from_secs(45);
 
 /// The messages of a channel that may ring.
 #[derive(PartialEq, Eq, Debug, Default)]
@@ -86,7 +84,7 @@ pub async fn follow(deps: &Deps, provider: &dyn Rings) {
 
 /// Of the messages that the channel has, or may have, accepted within this time.
 fn ringing(state: &State, channel: Channel, now: Timestamp, time: Duration) -> Ringing {
-    let conversations = conversations(state, now.minus(time));
+    let conversations = sent::conversations(state, now.minus(time));
     let (mut ringing, mut needed_tags) = (Ringing::default(), BTreeSet::new());
     for (user, message) in conversations.recent(now, time).filter(|(_, it)| it.channel == channel) {
         match (&message.delivery, is_needed(state, user, message)) {
@@ -112,16 +110,6 @@ fn ringing(state: &State, channel: Channel, now: Timestamp, time: Duration) -> R
     // To stop all messages about an incident would also stop those to the next level.
     ringing.vain.retain(|what, _| !needed_tags.contains(what));
     ringing
-}
-
-/// Before format 6, only timelines say what was sent, and they know no tests.
-fn conversations(state: &State, since: Timestamp) -> Conversations {
-    if state.format >= CONVERSATIONS {
-        return state.conversations.clone();
-    }
-    let changed = state.incidents.values().filter(|incident| incident.updated_at >= since);
-    let incidents = changed.map(|incident| (incident.number, Arc::clone(incident))).collect();
-    Conversations::from_timelines(&State { incidents, ..state.clone() })
 }
 
 /// What stops a message that has no receipt, together with others.
@@ -168,6 +156,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use pd_domain::format::CONVERSATIONS;
     use pd_domain::id::{IdKey, IncidentNumber};
     use pd_domain::incidents::state::Account;
 
