@@ -121,10 +121,24 @@ pub trait Polled: Send + Sync + 'static {
     /// Tells whoever answered how things stand now. Not repeated if it fails.
     async fn respond(&self, to: &Received, said: &str);
 
+    /// Why this process could not ask lately.
+    fn problem(&self) -> Option<PollProblem> {
+        None
+    }
+
     /// `None`: its messages do not ring until somebody confirms them.
     fn rings(&self) -> Option<&dyn Rings> {
         None
     }
+}
+
+/// Why answers cannot be read.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct PollProblem {
+    pub provider: &'static str,
+    pub reason: Arc<str>,
+    /// What an administrator has to change, if waiting does not help.
+    pub todo: Option<&'static str>,
 }
 
 /// What the state says about a provider that is polled.

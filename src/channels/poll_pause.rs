@@ -1,4 +1,4 @@
-//! Pauses after failed attempts to ask a provider for answers. Each reason is logged once.
+//! Pauses after failed attempts to ask a provider for answers. Each reason is logged once, and kept for the status.
 
 use std::time::Duration;
 
@@ -6,33 +6,52 @@ use pd_base::backoff::Backoff;
 use pd_base::clock::SharedClock;
 use pd_base::mutex::Mutex;
 
+use crate::answers::PollProblem;
+use crate::text;
+
 const PAUSE_MIN: Duration = Duration::from_secs(5);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// Longer than a pause and a request. If no failure follows, another process asks, or nothing is awaited any more.
+const PROBLEM_KEPT: Duration = Duration::from_secs(180);
 
 pub(super) struct PollPause {
     provider: &'static str,
+    pause_min: Duration,
     clock: SharedClock,
-    /// The pauses since the last success, and why the latest was made.
-    latest: Mutex<Option<(Backoff, String)>>,
+    /// `None`: the latest attempt has succeeded.
+    latest: Mutex<Option<Failure>>,
+}
+
+struct Failure {
+    problem: PollProblem,
+    /// In monotonic time.
+    at: Duration,
+    /// The pauses since the last success.
+    backoff: Backoff,
 }
 
 impl PollPause {
     pub(super) fn new(provider: &'static str, clock: SharedClock) -> Self {
-        Self { provider, clock, latest: Mutex::new(None) }
+        Self { provider, pause_min: PAUSE_MIN, clock, latest: Mutex::new(None) }
+    }
+
+    pub(super) fn with_pause_min(self, pause_min: Duration) -> Self {
+        Self { pause_min, ..self }
     }
 
     /// `todo` says what an administrator has to change, if waiting does not help.
-    pub(super) async fn after_failure(&self, reason: &str, todo: Option<&str>) {
+    pub(super) async fn after_failure(&self, reason: &str, todo: Option<&'static str>) {
+        let problem = PollProblem { provider: self.provider, reason: text::reason(reason, ""), todo };
         let pause = {
             let mut latest = self.latest.lock();
-            if latest.as_ref().is_none_or(|(_, known)| known != reason) {
+            if latest.as_ref().is_none_or(|known| known.problem != problem) {
                 let todo = todo.unwrap_or("nothing: it is tried again");
                 tracing::warn!(provider = self.provider, reason, todo, "cannot ask for answers");
             }
             let mut backoff =
-                latest.as_ref().map_or(Backoff::new(PAUSE_MIN, PAUSE_MAX), |(backoff, _)| *backoff);
+                latest.as_ref().map_or(Backoff::new(self.pause_min, PAUSE_MAX), |known| known.backoff);
             let pause = backoff.next_limit();
-            *latest = Some((backoff, reason.to_owned()));
+            *latest = Some(Failure { problem, at: self.clock.monotonic(), backoff });
             pause
         };
         self.clock.sleep(pause).await;
@@ -42,5 +61,35 @@ impl PollPause {
         if self.latest.lock().take().is_some() {
             tracing::info!(provider = self.provider, "answers arrive again");
         }
+    }
+
+    pub(super) fn problem(&self) -> Option<PollProblem> {
+        let is_recent = |failure: &&Failure| self.clock.monotonic().saturating_sub(failure.at) < PROBLEM_KEPT;
+        self.latest.lock().as_ref().filter(is_recent).map(|failure| failure.problem.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use pd_base::clock::VirtualClock;
+    use pd_base::time::Timestamp;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_problem_lasts_until_a_success_or_until_this_process_asks_no_more() {
+        let pause = PollPause::new("telegram", Arc::new(VirtualClock::new(Timestamp::EPOCH)));
+        let problem = PollProblem { provider: "telegram", reason: "Conflict".into(), todo: Some("end it") };
+        for _ in 0..9 {
+            pause.after_failure("Conflict", problem.todo).await;
+            assert_eq!(pause.problem().as_ref(), Some(&problem));
+        }
+        pause.succeeded();
+        assert_eq!(pause.problem(), None);
+        pause.after_failure("Conflict", None).await;
+        tokio::time::sleep(PROBLEM_KEPT).await;
+        assert_eq!(pause.problem(), None);
     }
 }

@@ -26,7 +26,7 @@ use serde_json::Value;
 use tokio::sync::{Notify, Semaphore};
 use url::Url;
 
-use super::answers::{Awaited, Poll, Polled, Received, RingingMessage, Rings, Silence};
+use super::answers::{Awaited, Poll, PollProblem, Polled, Received, RingingMessage, Rings, Silence};
 use super::content::Content;
 use super::driver::{Addresses, Configured, Connection, Deps, Driver, Setup};
 use super::poll_pause::PollPause;
@@ -321,6 +321,10 @@ fn quota_reset(headers: &HeaderMap) -> Option<Timestamp> {
 impl Polled for Pushover {
     fn name(&self) -> Option<&'static str> {
         Some("pushover")
+    }
+
+    fn problem(&self) -> Option<PollProblem> {
+        self.pause.problem()
     }
 
     async fn next(&self, _: &Awaited<'_>) -> Poll {

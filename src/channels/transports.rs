@@ -114,7 +114,8 @@ impl Transports {
         (driver_of(channel).preview)(templated.as_ref().unwrap_or(message))
     }
 
-    /// All providers that the configuration names, with their last known problem.
+    /// All providers that the configuration names, with their last known problem; then those whose answers cannot be
+    /// read, with `answers` in place of a channel.
     pub fn statuses(&self) -> Vec<status::Provider> {
         let relays =
             self.email.iter().flat_map(|email| email.relay_statuses()).map(|relay| status::Provider {
@@ -123,7 +124,14 @@ impl Transports {
                 problem: relay.problem.as_ref().map(|problem| problem.reply.to_string()),
                 todo: relay.problem.and_then(|problem| problem.remedy).map(str::to_owned),
             });
-        relays.chain(self.provider_statuses()).collect()
+        let polls =
+            self.polled.iter().filter_map(|polled| polled.problem()).map(|problem| status::Provider {
+                channel: "answers".to_owned(),
+                name: problem.provider.to_owned(),
+                problem: Some(problem.reason.to_string()),
+                todo: problem.todo.map(str::to_owned),
+            });
+        relays.chain(self.provider_statuses()).chain(polls).collect()
     }
 
     /// Each provider, and what an administrator has to change; `None`: nothing. Mail relays are reported by themselves.

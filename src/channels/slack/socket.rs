@@ -9,7 +9,6 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures_util::{SinkExt as _, StreamExt as _};
 use http::StatusCode;
-use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_pipeline::notify::transport::Outcome;
 use reqwest::header::{CONNECTION, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_VERSION, UPGRADE};
@@ -25,15 +24,15 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use super::buttons::{Replies, Reply, pressed};
 use super::web_api::{CallError, WebApi};
 use crate::Proxy;
-use crate::answers::{Awaited, Poll, Polled, Received};
+use crate::answers::{Awaited, Poll, PollProblem, Polled, Received};
 use crate::http_client::causes;
+use crate::poll_pause::PollPause;
 
 /// Slack sends a ping more often than this, so a longer silence means that the connection is lost.
 const SILENCE_MAX: Duration = Duration::from_secs(55);
 const TEXT_BYTES_MAX: usize = 1024 * 1024;
-/// Pauses after a failure; each is twice as long as the one before.
+/// Buttons do not work while there is no connection.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 pub(super) struct Socket {
     /// With the app-level token.
@@ -43,6 +42,7 @@ pub(super) struct Socket {
     timeout: Duration,
     clock: SharedClock,
     connection: Mutex<Connection>,
+    pause: PollPause,
 }
 
 #[derive(Default)]
@@ -52,8 +52,8 @@ struct Connection {
     received: u64,
     /// The envelopes of choices that were not answered yet, by the choices' ids.
     envelopes: BTreeMap<String, Value>,
-    /// Since the last envelope or greeting.
-    failures: u32,
+    /// Whether a connection has ended since the last envelope or greeting.
+    has_ended: bool,
 }
 
 impl Socket {
@@ -72,7 +72,8 @@ impl Socket {
             .build()
             .map_err(|error| error.to_string())?;
         let replies = Replies::new(timeout, proxy, Arc::clone(&clock))?;
-        Ok(Self { api, http, replies, timeout, clock, connection: Mutex::default() })
+        let pause = PollPause::new("slack", Arc::clone(&clock)).with_pause_min(PAUSE_MIN);
+        Ok(Self { api, http, replies, timeout, clock, connection: Mutex::default(), pause })
     }
 
     async fn open(&self) -> Result<WebSocketStream<Upgraded>, String> {
@@ -105,7 +106,7 @@ impl Socket {
 
     /// Reads until somebody has pressed a button. An error ends the connection.
     async fn read(&self, connection: &mut Connection) -> Result<Vec<Received>, String> {
-        let Connection { socket, received: heard, envelopes, failures } = connection;
+        let Connection { socket, received: heard, envelopes, has_ended } = connection;
         let socket = match socket {
             Some(socket) => socket,
             None => socket.insert(self.open().await?),
@@ -114,7 +115,8 @@ impl Socket {
             let message = socket.next().await.ok_or("Slack has closed the connection")?;
             *heard += 1;
             let Message::Text(text) = message.map_err(|error| error.to_string())? else { continue };
-            *failures = 0;
+            *has_ended = false;
+            self.pause.succeeded();
             let message: Value = serde_json::from_str(&text).unwrap_or_default();
             if message["type"] == "disconnect" {
                 let reason = message["reason"].as_str().unwrap_or_default();
@@ -150,6 +152,10 @@ impl Polled for Socket {
         None
     }
 
+    fn problem(&self) -> Option<PollProblem> {
+        self.pause.problem()
+    }
+
     async fn next(&self, _: &Awaited<'_>) -> Poll {
         let mut connection = self.connection.lock().await;
         connection.envelopes.clear();
@@ -163,12 +169,9 @@ impl Polled for Socket {
         };
         connection.socket = None;
         // Slack renews connections every few hours, which needs no pause.
-        if connection.failures > 0 {
-            tracing::warn!(error, "answers from Slack do not arrive; connecting again");
-            let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX).after(connection.failures - 1);
-            self.clock.sleep(backoff.next_limit()).await;
+        if std::mem::replace(&mut connection.has_ended, true) {
+            self.pause.after_failure(&error, None).await;
         }
-        connection.failures = connection.failures.saturating_add(1);
         Poll::default()
     }
 

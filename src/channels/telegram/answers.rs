@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::chat::{Address, Chat, Receipt};
 use super::{TEXT_BYTES_MAX, Telegram, addressed, result};
-use crate::answers::{Awaited, Poll, Polled, Received};
+use crate::answers::{Awaited, Poll, PollProblem, Polled, Received};
 
 /// How long Telegram waits for an answer to pass on.
 pub(super) const POLL_TIME: Duration = Duration::from_secs(25);
@@ -194,6 +194,10 @@ impl Telegram {
 impl Polled for Telegram {
     fn name(&self) -> Option<&'static str> {
         Some("telegram")
+    }
+
+    fn problem(&self) -> Option<PollProblem> {
+        self.pause.problem()
     }
 
     async fn next(&self, awaited: &Awaited<'_>) -> Poll {

@@ -15,7 +15,7 @@ use super::errors::failure;
 use super::list::List;
 use super::sms::{Sms, reply};
 use super::{NAME, Twilio};
-use crate::answers::{Awaited, AwaitedMessage, Poll, Polled, Received};
+use crate::answers::{Awaited, AwaitedMessage, Poll, PollProblem, Polled, Received};
 use crate::poll_pause::PollPause;
 
 /// The pause while answers are likely: a message was sent lately.
@@ -117,6 +117,10 @@ impl Poller {
 impl Polled for Poller {
     fn name(&self) -> Option<&'static str> {
         Some(NAME)
+    }
+
+    fn problem(&self) -> Option<PollProblem> {
+        self.pause.problem()
     }
 
     async fn next(&self, awaited: &Awaited<'_>) -> Poll {

@@ -234,3 +234,14 @@ fn buttons_work_without_a_public_address() {
     let shown = || server.messages()[0]["blocks"].to_string();
     rig.wait_until("the message shows it", SOON, || shown().contains("esolved by ann"));
 }
+
+#[test]
+fn the_status_says_that_the_socket_cannot_be_opened() {
+    let server = Server::start();
+    let mut rig = Rig::prepare("");
+    rig.configure(&config(&server, rig.home(), &[("token_file", TOKEN), ("app_token_file", "xapp-wrong")]));
+    rig.up();
+    let says_why =
+        |line: &str| line.contains("provider slack (answers): ") && line.contains("`app_token_file`");
+    rig.wait_until("the status shows it", SOON, || rig.ok(&["status"]).lines().any(says_why));
+}

@@ -190,6 +190,16 @@ async fn a_poll_that_cannot_be_read_has_failed() {
     assert_eq!(futures_util::future::join_all(bodies.map(has_failed)).await, [true; 3]);
 }
 
+#[test]
+fn the_status_says_that_answers_cannot_be_read() {
+    let server = Server::start();
+    server.garble_updates(json!({"ok": true}));
+    let rig = paging_ann(&server);
+    let line = "provider telegram (answers): the answer is no list of updates";
+    rig.wait_until("the status shows it", SOON, || rig.ok(&["status"]).contains(line));
+    assert!(rig.ok(&["status"]).contains("provider telegram (telegram): ok"));
+}
+
 #[tokio::test]
 async fn another_bot_begins_anew() {
     let server = Server::start();
