@@ -1,4 +1,5 @@
-//! What several benchmarks need: load, and figures of the real server.
+//! What several benchmarks need: load, figures of the real server, and states for the rules alone.
 
 pub mod load;
+pub mod rules;
 pub mod server;
