@@ -14,15 +14,15 @@ const CLIENTS: usize = 60;
 /// How long an event may take while these clients are connected: less than any of them is waited for.
 const ACCEPT_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// Checks that an event is accepted at once, and that its page is sent.
+/// Checks that an event is accepted at once, and that its page is sent: by a webhook, which waits for no bundle.
 fn assert_pages(world: &Fixture, key: &str) {
     let clock = SystemClock::new();
     let began = clock.monotonic();
     world.trigger(key);
     let took = clock.monotonic() - began;
     assert!(took < ACCEPT_TIMEOUT, "{took:?}\n{}", world.rig.output());
-    let subject = format!("disk of {key} is full");
-    let paged = || world.mail.mails().iter().any(|mail| mail.subject().contains(&subject));
+    let title = format!("disk of {key} is full");
+    let paged = || world.webhook.requests().iter().any(|page| page.json().to_string().contains(&title));
     world.rig.wait_until("the page is sent", SOON, paged);
 }
 
@@ -45,7 +45,7 @@ fn silence_keeps_no_event_out() {
     let mut world =
         Fixture::prepare("[limits]\nconnections = 50\nclient_timeout = \"10s\"\nwaiting = \"1MiB\"\n");
     world.rig.up();
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    let ann = world.create_user("ann-smith", &[ContactMethod::Webhook(0)]);
     world.set_levels(&[(&ann, 60.0)]);
     let mut silent = connect_all(&world, "");
     assert_pages(&world, "db1");
@@ -101,7 +101,7 @@ fn files_are_kept_for_stores_and_pages() {
     world.rig.up();
     let said = || world.rig.output().contains("accepting at most 40 connections, not 5000");
     assert!(poll(SOON, said), "{}", world.rig.output());
-    let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
+    let ann = world.create_user("ann-smith", &[ContactMethod::Webhook(0)]);
     world.set_levels(&[(&ann, 60.0)]);
     let crowds = [connect_all(&world, ""), connect_all(&world, "GET /"), connect_all(&world, "")];
     assert_pages(&world, "db1");
