@@ -241,13 +241,15 @@ async fn a_bundle_is_acknowledged_together_or_one_by_one() {
 }
 
 #[tokio::test]
-async fn the_page_offers_what_else_waits() {
+async fn the_page_and_the_reply_offer_what_else_waits() {
     let world = installation();
     for n in 2..=300 {
         world.send_event(EventAction::Trigger, &n.to_string());
     }
     let first = token(&world, "eve", &Vec::from_iter(1..=200));
     let page = pressed(&world, &first, "choice=acknowledge").await;
+    let (_, reply) = call_back(&world, &format!("choice B1 {first}")).await;
+    assert!(reply.ends_with("\nWaiting for you: #201, #202, #203, #204, #205 and 95 more."), "{reply}");
     let (before, _) = page.split_once("\">100 more incidents wait for you").unwrap();
     let others = before.rsplit('"').next().unwrap();
     assert_has(&open(&world, others).await.text, &["Acknowledge all 100"]);

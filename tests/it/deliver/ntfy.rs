@@ -9,6 +9,7 @@ use std::time::Duration;
 use pd_channels::ntfy::{Ntfy, Settings};
 use pd_channels::receivers;
 use pd_domain::format::CONVERSATIONS;
+use pd_domain::incident::StoredEvent;
 use pd_pipeline::notify::transport::{Outcome, Transport as _};
 use serde_json::{Value, json};
 
@@ -131,6 +132,22 @@ async fn a_long_page_reaches_an_iphone() {
     Arc::make_mut(&mut message.about_mut()[0].incident).details = Some(trace.repeat(35).into());
     assert_eq!(outcome_text(&ntfy.send(&message).await).0, "sent");
     assert!(server.published()[0]["message"].as_str().unwrap().contains("PaymentService"));
+
+    let alert = |n: u32| {
+        let pod = format!("checkout-7d9f8b6c54-x{n:04}");
+        format!(
+            "Labels:\n - alertname = KubePodCrashLooping\n - pod = {pod}\n - uid = {n:036}\nAnnotations:\n \
+             - description = Pod shop/{pod} is in waiting state (reason: \"CrashLoopBackOff\").\n\
+             Source: https://prometheus.example.org/graph?g0.expr=kube_pod_container_status_waiting_reason&g0.tab={n}\n"
+        )
+    };
+    let group = json!({"payload": {"custom_details": {"firing": (1..=13).map(alert).collect::<String>()}}});
+    let mut about = fixture::about(8, "[FIRING:13] KubePodCrashLooping shop");
+    let (address, accepted_at) = (about.incident.alerts[0].latest, about.incident.created_at);
+    about.events = vec![StoredEvent { address, accepted_at, body: group.to_string().into() }];
+    message.about_mut()[0] = about;
+    assert_eq!(outcome_text(&ntfy.send(&message).await).0, "sent");
+    assert!(server.published()[1]["message"].as_str().unwrap().contains("13 alerts firing"));
 }
 
 /// Presses a button as the web app does, and returns the whole reply.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use pd_domain::channel::Channel;
 use pd_kit::doubles::http::{Reply, Server};
+use pd_kit::doubles::twilio::{ACCOUNT, NUMBER};
 use pd_kit::rig::Rig;
 use pd_pipeline::notify::fixture;
 
@@ -39,6 +40,43 @@ async fn what_the_proxy_has_not_passed_on_is_no_unknown_outcome() {
         assert!(request.path.contains(&gateway.address().to_string()), "{request:?}");
         assert_eq!(request.header("proxy-authorization"), "Basic YW5uOnMzY3JldA==");
         assert_eq!(gateway.connections(), 0);
+    }
+}
+
+#[tokio::test]
+async fn every_provider_is_reached_through_the_proxy() {
+    let folder = tempfile::tempdir().unwrap();
+    let token = folder.path().join("token");
+    std::fs::write(&token, "1:token").unwrap();
+    let twilio = format!("account = '{ACCOUNT}'\nfrom = '{NUMBER}'");
+    for (channel, section, more, to) in [
+        (Channel::Sms, "twilio", twilio.as_str(), "+447700900123"),
+        (Channel::Pushover, "pushover", "", "ann"),
+        (Channel::Slack, "slack", "", "U012AB3CD"),
+        (Channel::Telegram, "telegram", "", "42"),
+    ] {
+        let (proxy, provider) = (Server::start(), Server::start());
+        let config = format!(
+            "[deliver]\nproxy = '{}'\nno_proxy = []\n[deliver.{section}]\nurl = 'http://{}'\ntoken_file = '{}'\n{more}",
+            proxy.address(),
+            provider.address(),
+            token.display()
+        );
+        transports(&config).by_channel[&channel].send(&fixture::message_to(to)).await;
+        assert!(proxy.wait_for(1, SOON)[0].path.contains(&provider.address().to_string()), "{section}");
+        assert_eq!(provider.connections(), 0, "{section}");
+    }
+}
+
+/// No receiver on loopback gets its request through the proxy, so only the time for checking names shows that these
+/// channels have it. The tests of `channels/receivers` have their requests.
+#[test]
+fn channels_to_receivers_have_the_proxy() {
+    let proxy = Server::start();
+    let [without, with] = ["none".to_owned(), proxy.address().to_string()]
+        .map(|proxy| transports(&format!("[deliver]\nproxy = '{proxy}'")).by_channel);
+    for channel in [Channel::Ntfy, Channel::Teams, Channel::Webhook, Channel::Subscription] {
+        assert!(with[&channel].timeout() > without[&channel].timeout(), "{channel:?}");
     }
 }
 

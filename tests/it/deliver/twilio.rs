@@ -229,6 +229,18 @@ fn texts_answer_several_pages_and_a_machine_gets_few_replies() {
 }
 
 #[test]
+fn the_next_level_reads_who_escalated_and_why() {
+    let server = Server::start();
+    let rig = start(&server, "callbacks = true");
+    page(&rig, &[user(&rig, "erin", &[("sms", ANN, 0)]), user(&rig, "bob", &[("sms", BOB, 0)])]);
+    assert_eq!(rig.trigger("first").status, 202);
+    server.wait_for(ANN, 1, SOON);
+    assert!(telephone(ANN)(&rig, "escalate I am driving").contains("Escalated. Note added."));
+    let page = server.wait_for(BOB, 1, SOON);
+    assert!(page.get("Body").to_lowercase().contains("erin escalated it (\"i am driving\")"), "{page:?}");
+}
+
+#[test]
 fn a_page_can_be_answered_after_a_kill_between_its_send_and_its_record() {
     let server = Server::start();
     let mut rig = start(&server, "callbacks = true\ntimeout = '30s'");

@@ -78,3 +78,17 @@ fn a_group_of_alertmanager_is_read_by_whoever_is_paged() {
     assert!(page.contains(link) && page.contains("  node=eu1-b\n"), "{page}");
     assert!(!page.contains("<script>alert"), "{page}");
 }
+
+#[test]
+fn an_alert_of_alertmanagers_webhook_says_nothing_twice() {
+    let world = Fixture::start();
+    let path = format!("/integration/{}/enqueue", world.rig.add_integration(&["alertmanager"]));
+    let group = include_bytes!("../../senders/alertmanager.json");
+    assert_eq!(world.rig.request("POST", &path, Some(group)).unwrap().status, 202);
+    world.rig.wait_until("both are open", SOON, || world.rig.list("/incidents", "incidents").len() == 2);
+    let page = world.rig.ok(&["message", "preview", "1", "--channel", "telegram"]);
+    for once in ["Disk of db-1 is full", "https://wiki.example.org/disk", "alertname=DiskFull", "Graph: "] {
+        assert_eq!(page.matches(once).count(), 1, "{once}: {page}");
+    }
+    assert!(!page.contains("annotations") && !page.contains("labels"), "{page}");
+}

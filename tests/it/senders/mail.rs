@@ -159,4 +159,11 @@ fn a_reply_acts_for_whoever_got_the_page() {
     );
     expect("250", client.send(&to, reply("", "resolve")));
     expect_incidents(&rig, &["resolved disk of db is full"]);
+    // Nor does the token get to those who watch what arrives, or read the log.
+    expect("250", client.send(DB, format!("{} /a/{token}", mail("9", &format!("Fwd: /a/{token}")))));
+    expect("550", client.send(&to.replace("reply+", "other+"), reply("", "ack")));
+    let arrivals = expect_output(&rig, "integration watch --once", &["opened #2", "other+REMOVED@"]);
+    for text in [arrivals, expect_output(&rig, "show 2", &["see the log /a/REMOVED"]), rig.output()] {
+        assert!(!text.to_lowercase().contains(token), "{text}");
+    }
 }
