@@ -103,6 +103,12 @@ impl Zone {
         Some(Timestamp::from_millis(zoned.timestamp().as_millisecond()))
     }
 
+    /// When the clocks change next; `None`: never again.
+    pub fn next_change(&self, after: Timestamp) -> Option<Timestamp> {
+        let change = self.0.following(jiff(after)).next()?;
+        Some(Timestamp::from_millis(change.timestamp().as_millisecond()))
+    }
+
     /// The first clock change after `before` by which the clock shows `civil` or a later time.
     fn change_after(&self, before: jiff::Timestamp, civil: DateTime) -> jiff::Timestamp {
         let changes = self.0.following(before).take(4).map(|change| change.timestamp());

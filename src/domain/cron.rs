@@ -1,7 +1,10 @@
 //! Cron expressions: when a job runs, by the clock of a time zone.
+//!
+//! They are read as Vixie cron does, for which it matters whether a field begins with `*`.
 
 use std::sync::Arc;
 
+use croner::parser::CronParser;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use serde::{Deserialize, Serialize};
@@ -9,6 +12,8 @@ use serde::{Deserialize, Serialize};
 const EXPRESSION_BYTES_MAX: usize = 255;
 /// Runs that are passed over where the clocks go back: one a minute, for up to three hours.
 const REPEATED_RUNS_MAX: usize = 181;
+/// Clock changes before the next run: a 29th of February on a certain weekday may be 40 years away.
+const CHANGES_MAX: usize = 100;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Cron {
@@ -32,25 +37,58 @@ impl Cron {
         {
             return Err(invalid("it does not have five fields"));
         }
-        self.expression
-            .parse::<croner::Cron>()
-            .map_err(|error| invalid(error.to_string().trim_end_matches('.')))?;
+        self.parsed().map_err(|error| invalid(error.to_string().trim_end_matches('.')))?;
         self.next_after(now).map(drop).ok_or_else(|| invalid("there is no such day"))
     }
 
-    /// A local time that the clocks skip stands for the moment of the change; one that occurs twice counts once.
     pub fn next_after(&self, at: Timestamp) -> Option<Timestamp> {
-        let (cron, zone) =
-            (self.expression.parse::<croner::Cron>().ok()?, Zone::named_or_utc(&self.time_zone));
-        let mut local = zone.civil(at.whole_second());
-        for _ in 0..REPEATED_RUNS_MAX {
-            local = cron.find_next_occurrence(&local, false).ok()?;
-            if zone.instant(local) > at {
-                break;
-            }
+        let (cron, zone) = (self.parsed().ok()?, Zone::named_or_utc(&self.time_zone));
+        let [minute, hour, ..] = self.stars();
+        if minute || hour || self.expression.eq_ignore_ascii_case("@hourly") {
+            next_shown_time(&cron, &zone, at.whole_second())
+        } else {
+            next_fixed_time(&cron, &zone, at)
         }
-        Some(zone.instant(local))
     }
+
+    /// Day and weekday must both fit if one of them begins with `*`, as `*/2` does; otherwise one is enough.
+    fn parsed(&self) -> Result<croner::Cron, croner::errors::CronError> {
+        let [_, _, day, _, weekday] = self.stars();
+        CronParser::builder().dom_and_dow(day || weekday).build().parse(&self.expression)
+    }
+
+    /// For each field, whether it begins with `*`.
+    fn stars(&self) -> [bool; 5] {
+        let mut fields = self.expression.split_whitespace();
+        std::array::from_fn(|_| fields.next().is_some_and(|field| field.starts_with('*')))
+    }
+}
+
+/// A time that the clocks skip stands for the moment of the change; one that occurs twice counts once.
+fn next_fixed_time(cron: &croner::Cron, zone: &Zone, at: Timestamp) -> Option<Timestamp> {
+    let mut local = zone.civil(at.whole_second());
+    for _ in 0..REPEATED_RUNS_MAX {
+        local = cron.find_next_occurrence(&local, false).ok()?;
+        if zone.instant(local) > at {
+            break;
+        }
+    }
+    Some(zone.instant(local))
+}
+
+/// Whenever the clock shows a time that fits: never for a skipped one, and twice for one that occurs twice.
+fn next_shown_time(cron: &croner::Cron, zone: &Zone, mut from: Timestamp) -> Option<Timestamp> {
+    for changes in 0..CHANGES_MAX {
+        // A run may be at the very moment of a change.
+        let (local, includes_start) = (zone.civil(from), changes > 0);
+        let next = cron.find_next_occurrence(&local, includes_start).ok()?;
+        let run = from.plus(next.duration_since(local).unsigned_abs());
+        match zone.next_change(from).filter(|change| *change <= run) {
+            Some(change) => from = change,
+            None => return Some(run),
+        }
+    }
+    None
 }
 
 #[cfg(test)]
@@ -71,7 +109,22 @@ mod tests {
             ("@daily", "2026-07-01T12:00:00+02:00", "2026-07-02T00:00:00+02:00"),
             ("30 2 * * *", "2026-03-28T02:31:00+01:00", "2026-03-29T03:00:00+02:00"),
             ("30 2 * * *", "2026-10-25T02:31:00+02:00", "2026-10-26T02:30:00+01:00"),
-            ("* * * * *", "2026-10-25T02:01:00+01:00", "2026-10-25T03:00:00+01:00"),
+            ("0,30 1-3 * * *", "2026-10-25T02:30:00+02:00", "2026-10-25T03:00:00+01:00"),
+            // With a star in the minute or the hour, nothing is made up for, and nothing is left out.
+            ("*/20 2 * * *", "2026-03-28T02:40:00+01:00", "2026-03-30T02:00:00+02:00"),
+            ("15 */2 * * *", "2026-03-29T00:15:00+01:00", "2026-03-29T04:15:00+02:00"),
+            ("15 * * * *", "2026-03-29T01:15:00+01:00", "2026-03-29T03:15:00+02:00"),
+            ("0 * * * *", "2026-03-29T01:00:00+01:00", "2026-03-29T03:00:00+02:00"),
+            ("15 * * * *", "2026-10-25T02:15:00+02:00", "2026-10-25T02:15:00+01:00"),
+            ("@hourly", "2026-10-25T02:00:00+02:00", "2026-10-25T02:00:00+01:00"),
+            ("* * * * *", "2026-10-25T02:01:00+01:00", "2026-10-25T02:02:00+01:00"),
+            ("*/30 6 1 7 *", "2026-07-01T06:30:00+02:00", "2027-07-01T06:00:00+02:00"),
+            // Mondays with an odd date; the 13th, on every other day of the week from Sunday.
+            ("0 0 */2 * 1", "2026-01-05T00:00:00+01:00", "2026-01-19T00:00:00+01:00"),
+            ("0 0 13 * */2", "2026-01-13T00:00:00+01:00", "2026-06-13T00:00:00+02:00"),
+            // Without a star, the day or the weekday is enough.
+            ("0 0 1-31/2 * 1", "2026-01-05T00:00:00+01:00", "2026-01-07T00:00:00+01:00"),
+            ("0 0 1-31/2 * 1", "2026-01-11T00:00:00+01:00", "2026-01-12T00:00:00+01:00"),
         ] {
             assert_eq!(
                 cron(expression).next_after(Timestamp::parse(at).unwrap()),
