@@ -1,4 +1,6 @@
 //! Works through the queues of forwards, beside the pipeline: pages share no queue and no connection with it.
+//!
+//! Events that have failed are repeated at a pace of their own, so they hold up only later events with their dedup key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +11,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
-use pd_base::ids::SharedIds;
+use pd_base::ids::{Ids, SharedIds};
 use pd_base::mutants::{self, Mutant};
 use pd_domain::command::{Actor, Operation};
 use pd_domain::forward::Forward;
@@ -34,6 +36,8 @@ const ROUND_MAX: usize = 200;
 /// How long a node may begin requests after it has claimed a queue.
 const CLAIM: Duration = Duration::from_secs(30);
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
+/// How often a queue is searched for new events while all that can be sent have failed before.
+const SEARCH_EVERY: Duration = Duration::from_secs(1);
 /// The budget of these retries is the age of a backlog.
 const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 
@@ -51,41 +55,102 @@ pub struct Forwarding {
 /// Why an event has to be sent again, and the pause that its receiver asks for.
 type Failure = (Arc<str>, Duration);
 
+type Numbered = (u64, Arc<QueuedEvent>);
+
+/// What this process has tried for one forward.
+#[derive(Default)]
+struct Attempts {
+    /// How often each event has failed, by its number.
+    failures: BTreeMap<u64, u32>,
+    first: Pause,
+    repeated: Pause,
+}
+
+impl Attempts {
+    fn due_at(&self) -> Duration {
+        if self.failures.is_empty() { self.first.until } else { self.first.until.min(self.repeated.until) }
+    }
+
+    /// The events to repeat now, those with the fewest failures first, and those to send for the first time.
+    fn due(&mut self, queue: &Queue, now: Duration) -> (Vec<Numbered>, Vec<Numbered>) {
+        self.failures.retain(|number, _| queue.events.contains_key(number));
+        let (mut repeated, mut first): (Vec<_>, Vec<_>) =
+            queue.sendable().partition(|(number, _)| self.failures.contains_key(number));
+        repeated.sort_by_key(|(number, _)| self.failures.get(number).copied());
+        repeated.truncate(if self.repeated.until <= now { ROUND_MAX / 2 } else { 0 });
+        first.truncate(if self.first.until <= now { ROUND_MAX - repeated.len() } else { 0 });
+        (repeated, first)
+    }
+
+    fn wait_until(&mut self, until: Duration) {
+        self.first.until = self.first.until.max(until);
+        self.repeated.until = self.repeated.until.max(until);
+    }
+}
+
+struct Pause {
+    /// In monotonic time.
+    until: Duration,
+    backoff: Backoff,
+}
+
+impl Default for Pause {
+    fn default() -> Self {
+        Self { until: Duration::ZERO, backoff: RETRY }
+    }
+}
+
+impl Pause {
+    fn lengthen(&mut self, now: Duration, ids: &dyn Ids) {
+        self.until = now + self.backoff.next_pause(ids);
+    }
+}
+
+/// What came of the requests of a round.
+#[derive(Default)]
+struct Results {
+    done: Vec<(u64, Done)>,
+    failed: Vec<u64>,
+    /// The latest failure.
+    why: Option<Arc<str>>,
+    /// The pause that the receiver asks for.
+    asked: Duration,
+}
+
 impl Forwarding {
     /// Runs until it is dropped.
     pub async fn run(self) {
         let (mut rounds, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
-        // When each forward may go on, in monotonic time.
-        let mut pauses: BTreeMap<ObjectId, (Duration, Backoff)> = BTreeMap::new();
+        let mut idle: BTreeMap<ObjectId, Attempts> = BTreeMap::new();
         loop {
             let (state, now) = (Arc::clone(&self.state.borrow()), self.clock.now());
-            pauses.retain(|id, _| state.forwards.contains_key(id));
+            idle.retain(|id, _| state.forwards.contains_key(id));
             let mut due: Vec<_> = state
                 .forward_queues
                 .iter()
                 .filter(|(id, queue)| {
                     !busy.contains(*id) && !queue.events.is_empty() && queue.is_free_for(&self.node, now)
                 })
-                .map(|(id, _)| (pauses.get(id).map_or(Duration::ZERO, |(until, _)| *until), *id))
+                .map(|(id, _)| (idle.get(id).map_or(Duration::ZERO, Attempts::due_at), *id))
                 .filter(|(until, _)| *until <= self.clock.monotonic())
                 .collect();
             due.sort_unstable();
             due.truncate(FORWARDS_AT_ONCE - busy.len());
             for (_, id) in due {
                 let (Some(forward), this) = (state.forwards.get(&id).cloned(), &self) else { continue };
+                let mut attempts = idle.remove(&id).unwrap_or_default();
                 busy.insert(id);
-                rounds.push(async move { (id, this.round(&forward).await) });
+                rounds.push(async move {
+                    this.round(&forward, &mut attempts).await;
+                    (id, attempts)
+                });
             }
             tokio::select! {
                 biased;
-                Some((id, result)) = rounds.next() => {
+                Some((id, mut attempts)) = rounds.next() => {
                     busy.remove(&id);
-                    let (until, backoff) = pauses.entry(id).or_insert((Duration::ZERO, RETRY));
-                    let pause = result.err().map(|asked| backoff.next_pause(&*self.ids).max(asked));
-                    if pause.is_none() {
-                        backoff.reset();
-                    }
-                    *until = self.clock.monotonic() + LOOK_EVERY + pause.unwrap_or_default();
+                    attempts.wait_until(self.clock.monotonic() + LOOK_EVERY);
+                    idle.insert(id, attempts);
                 }
                 () = self.clock.sleep(LOOK_EVERY) => {}
             }
@@ -105,36 +170,77 @@ impl Forwarding {
         self.queue(forward).is_claimed_by(&self.node, self.clock.now().plus(self.attempt_time()))
     }
 
-    /// Sends some events, and records what came of them. The error is the least pause before the next round.
-    async fn round(&self, forward: &Forward) -> Result<(), Duration> {
-        if !self.may_send(forward) {
-            self.record(forward, Vec::new(), self.queue(forward).status.failure).await?;
+    /// Sends some events, records what came of them, and sets the pauses.
+    async fn round(&self, forward: &Forward, attempts: &mut Attempts) {
+        let began = self.clock.monotonic();
+        let (mut repeated, mut first) = attempts.due(&self.queue(forward), began);
+        if repeated.is_empty() && first.is_empty() {
+            attempts.first.until = attempts.first.until.max(began + SEARCH_EVERY);
+            return;
         }
-        let events: Vec<_> = self.queue(forward).sendable().take(ROUND_MAX).collect();
-        let (mut done, mut failure) = (Vec::new(), None::<Failure>);
-        for part in events.chunks(REQUESTS_AT_ONCE) {
-            if !self.may_send(forward) {
+        if !self.may_send(forward) {
+            if !self.record(forward, Vec::new(), self.queue(forward).status.failure).await {
+                return self.pause_all(attempts);
+            }
+            // Another node may have sent some of them before this claim.
+            (repeated, first) = attempts.due(&self.queue(forward), began);
+        }
+        let mut results = Results::default();
+        for part in repeated.chunks(REQUESTS_AT_ONCE) {
+            let before = results.done.len();
+            self.send_part(forward, part, &mut results).await;
+            if results.done.len() == before {
                 break;
             }
-            let (before, requests) =
-                (done.len(), part.iter().map(|(_, event)| self.send(forward, event)).collect::<Vec<_>>());
-            let results = join_all(requests).await;
-            for ((number, _), result) in part.iter().zip(results) {
-                match result {
-                    Ok(result) => done.push((*number, result)),
-                    Err(again) => failure = Some(again),
+        }
+        let (done_again, failed_again) = (results.done.len(), results.failed.len());
+        // Failures do not end this: once for each event is no more than a healthy receiver gets.
+        for part in first.chunks(REQUESTS_AT_ONCE) {
+            self.send_part(forward, part, &mut results).await;
+        }
+        let (Results { done, failed, why, asked }, now) = (results, self.clock.monotonic());
+        if done.len() > done_again {
+            attempts.first.backoff.reset();
+        } else if failed.len() > failed_again {
+            attempts.first.lengthen(now, &*self.ids);
+        }
+        if done_again > 0 || attempts.failures.is_empty() {
+            attempts.repeated.backoff.reset();
+        }
+        if !failed.is_empty() && attempts.repeated.until <= now {
+            attempts.repeated.lengthen(now, &*self.ids);
+        }
+        attempts.wait_until(now + asked);
+        done.iter().for_each(|(number, _)| _ = attempts.failures.remove(number));
+        failed.into_iter().for_each(|number| *attempts.failures.entry(number).or_default() += 1);
+        let known = self.queue(forward).status.failure;
+        let why = why.or_else(|| known.clone().filter(|_| !attempts.failures.is_empty()));
+        // A node that gets nothing through lets its claim run out, so that another one can try.
+        if (!done.is_empty() || (why.is_some() && why != known)) && !self.record(forward, done, why).await {
+            self.pause_all(attempts);
+        }
+    }
+
+    fn pause_all(&self, attempts: &mut Attempts) {
+        attempts.first.lengthen(self.clock.monotonic(), &*self.ids);
+        attempts.wait_until(attempts.first.until);
+    }
+
+    /// Sends nothing after the claim, or once the receiver has asked for a pause.
+    async fn send_part(&self, forward: &Forward, part: &[Numbered], results: &mut Results) {
+        if !results.asked.is_zero() || !self.may_send(forward) {
+            return;
+        }
+        let requests: Vec<_> = part.iter().map(|(_, event)| self.send(forward, event)).collect();
+        for ((number, _), result) in part.iter().zip(join_all(requests).await) {
+            match result {
+                Ok(done) => results.done.push((*number, done)),
+                Err((why, asked)) => {
+                    results.failed.push(*number);
+                    (results.why, results.asked) = (Some(why), results.asked.max(asked));
                 }
             }
-            if done.len() == before || failure.as_ref().is_some_and(|(_, pause)| !pause.is_zero()) {
-                break;
-            }
         }
-        let (why, pause) = failure.unzip();
-        // A node that gets nothing through lets its claim run out, so that another one can try.
-        if !done.is_empty() || (why.is_some() && why != self.queue(forward).status.failure) {
-            self.record(forward, done, why).await?;
-        }
-        pause.map_or(Ok(()), Err)
     }
 
     async fn send(&self, forward: &Forward, event: &QueuedEvent) -> Result<Done, Failure> {
@@ -172,12 +278,8 @@ impl Forwarding {
         }
     }
 
-    async fn record(
-        &self,
-        forward: &Forward,
-        done: Vec<(u64, Done)>,
-        failure: Option<Arc<str>>,
-    ) -> Result<(), Duration> {
+    /// Returns whether it was recorded.
+    async fn record(&self, forward: &Forward, done: Vec<(u64, Done)>, failure: Option<Arc<str>>) -> bool {
         let progress = Progress {
             forward: forward.id,
             node: Arc::clone(&self.node),
@@ -187,9 +289,10 @@ impl Forwarding {
         };
         let result =
             self.commands.submit(Actor::SERVER, None, Operation::AdvanceForward(Box::new(progress))).await;
-        result.map(drop).map_err(|error| {
-            tracing::warn!(forward = %forward.id, %error, "cannot record what was forwarded");
-            Duration::ZERO
-        })
+        result
+            .inspect_err(
+                |error| tracing::warn!(forward = %forward.id, %error, "cannot record what was forwarded"),
+            )
+            .is_ok()
     }
 }

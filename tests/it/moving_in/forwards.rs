@@ -68,6 +68,27 @@ fn a_backlog_keeps_its_order_through_an_outage_and_a_crash_and_pages_go_on() {
 }
 
 #[test]
+fn events_that_always_fail_hold_up_only_their_own_keys() {
+    let (rig, receiver) = (start(), Server::start());
+    receiver.reply_with(Reply::StatusFor(500, "poison"));
+    forward(&rig, "url", &receiver.url(), "token");
+    let resolve = |key: &str| rig.post_event(&event(&rig.context().routing_key, "resolve", key));
+    for number in 0..9 {
+        rig.trigger(&format!("poison-{number}"));
+    }
+    resolve("poison-0");
+    rig.trigger("good");
+    resolve("good");
+    let forward = wait_for(&rig, "sent", 2);
+    assert_eq!(forward["waiting"], 10);
+    has(forward["problem"].as_str().unwrap(), &["events wait", "500"]);
+    let overtakes = |body: Value| body["dedup_key"] == "poison-0" && body["event_action"] == "resolve";
+    assert!(!receiver.requests().iter().any(|request| overtakes(request.json())));
+    receiver.reply_with(Reply::Normal);
+    assert_eq!(wait_for(&rig, "sent", 12)["problem"], Value::Null);
+}
+
+#[test]
 fn a_refusal_is_reported_and_skipped() {
     let (rig, receiver) = (start(), Server::start());
     receiver.reply_once_with(Reply::Status(400));

@@ -19,6 +19,8 @@ pub enum Reply {
     Normal,
     /// This status with an empty body.
     Status(u16),
+    /// This status if the body contains the text, else 202.
+    StatusFor(u16, &'static str),
     /// 429 with this many seconds in `Retry-After`.
     TooMany(u64),
     /// This status with a `Location`.
@@ -154,6 +156,7 @@ impl Server {
 async fn serve(stream: TcpStream, record: &Shared<Record>, connection: usize) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
     while let Some(request) = read_request(&mut stream, connection).await? {
+        let body = request.body.clone();
         let mode = record.with(|record| {
             record.requests.push(request);
             record.next_replies.pop_front().unwrap_or_else(|| record.reply.clone())
@@ -162,6 +165,10 @@ async fn serve(stream: TcpStream, record: &Shared<Record>, connection: usize) ->
         match mode {
             Reply::Normal => write_head(out, 202, "", 0).await?,
             Reply::Status(status) => write_head(out, status, "", 0).await?,
+            Reply::StatusFor(status, text) => {
+                let is_meant = String::from_utf8_lossy(&body).contains(text);
+                write_head(out, if is_meant { status } else { 202 }, "", 0).await?
+            }
             Reply::TooMany(seconds) => {
                 write_head(out, 429, &format!("retry-after: {seconds}\r\n"), 0).await?
             }
