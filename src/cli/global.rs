@@ -54,8 +54,11 @@ pub(super) struct Global {
     /// Print no header above columns
     #[arg(long, global = true, help_heading = HEADING)]
     pub(super) no_header: bool,
-    /// Prevent formulas in CSV, for spreadsheets; without it CSV is exact in pipes and files
+    /// Keep CSV exact in pipes and files, also cells that a spreadsheet would run as formulas
     #[arg(long, global = true, help_heading = HEADING)]
+    pub(super) csv_exact: bool,
+    /// Prevent formulas in CSV, which is the default, in spite of --csv-exact
+    #[arg(long, global = true, hide = true)]
     pub(super) csv_safe: bool,
     /// Filter the JSON with jq
     #[arg(long, global = true, value_name = "FILTER", value_parser = Filter::parse, help_heading = HEADING)]
@@ -120,7 +123,7 @@ impl Global {
             prompts: !self.no_input,
             quiet: self.quiet,
             header: !self.no_header,
-            csv_safe: self.csv_safe,
+            csv_exact: self.csv_exact && !self.csv_safe,
             color: if plain { ColorMode::Never } else { self.color },
         }
     }

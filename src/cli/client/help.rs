@@ -70,11 +70,11 @@ Piped tables have no header and no colour, tabs between the columns, exact local
 --sort sorts by a column, --sort -COLUMN in reverse; times and numbers sort as such, and empty cells come last.
 --filter COLUMN=TEXT prints rows whose column contains this text. --no-header omits the header.
 
-json, jsonl, yaml, csv, --jq and --template are exact in a pipe or a file. On a terminal, control characters
-are escaped. For a spreadsheet add --csv-safe: a cell that would start a formula, such as =1+2, gets a ' before it.
-On a terminal, from which people copy, CSV always has that.
+json, jsonl, yaml, --jq and --template are exact in a pipe or a file. On a terminal, control characters are escaped.
+In CSV, a cell that would start a formula in a spreadsheet, such as =1+2, gets a ' before it; numbers do not.
+For a program, --csv-exact leaves every cell as it is, except on a terminal.
 
-  $ pd list --all -o csv --csv-safe > incidents.csv
+  $ pd list --all -o csv > incidents.csv
 
 --jq runs a jq filter on the output of -o json, which is one array for a list. Strings are printed without quotes,
 anything else as JSON. A filter may run for 10 seconds.

@@ -1,4 +1,4 @@
-//! CSV: exact for programs; without formulas for people and their spreadsheets.
+//! CSV: without formulas, since most of it ends in a spreadsheet; exact on request.
 
 use std::borrow::Cow;
 use std::io;
@@ -46,7 +46,7 @@ fn is_formula(text: &str) -> bool {
     // Some keyboards type these signs in full width, and some spreadsheets accept them.
     let begins =
         text.trim_start_matches([' ', '\n']).starts_with(|c| FORMULA.contains(&c) || "＝＋－＠".contains(c));
-    begins && text.parse::<f64>().is_err()
+    begins && !text.parse::<f64>().is_ok_and(f64::is_finite)
 }
 
 pub(super) fn columns(
@@ -102,6 +102,7 @@ mod tests {
             ("\t=1", "'\t=1"),
             (" \n=1", "' \n=1"),
             ("＝1", "'＝1"),
+            ("-inf", "'-inf"),
             ("-5", "-5"),
             ("+1.5", "+1.5"),
             ("a=1", "a=1"),

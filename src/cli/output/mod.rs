@@ -90,8 +90,8 @@ pub(super) struct OutputOptions {
     pub(super) quiet: bool,
     /// Whether columns have a header, on a terminal and in CSV.
     pub(super) header: bool,
-    /// Prevent formulas in CSV.
-    pub(super) csv_safe: bool,
+    /// Leave cells of CSV as they are, also those that start a formula.
+    pub(super) csv_exact: bool,
     pub(super) color: ColorMode,
 }
 
@@ -214,10 +214,10 @@ impl Output {
     }
 
     fn csv_reader(&self) -> csv::Audience {
-        match (self.terminal, self.options.csv_safe) {
+        match (self.terminal, self.options.csv_exact) {
             (true, _) => csv::Audience::Terminal,
-            (false, true) => csv::Audience::Spreadsheet,
-            (false, false) => csv::Audience::Program,
+            (false, false) => csv::Audience::Spreadsheet,
+            (false, true) => csv::Audience::Program,
         }
     }
 

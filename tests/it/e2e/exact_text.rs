@@ -40,7 +40,10 @@ fn programs_read_back_what_somebody_wrote() {
         let csv = rig.ok(&[&["list", "-o", "csv", "--columns", "title"], more].concat());
         csv::Reader::from_reader(csv.as_bytes()).records().next().unwrap().unwrap()[0].to_owned()
     };
-    assert_eq!(cell(&[]), title);
+    assert_eq!(cell(&["--csv-exact"]), title);
+    assert_eq!(cell(&[]), format!("'{title}"));
+    assert!(rig.ok(&["report", "noise", "-o", "csv"]).contains("'=1+2"));
+    assert!(rig.ok(&["show", "1", "-o", "csv"]).contains("'=1+2"));
     assert_eq!(cell(&["--csv-safe"]), format!("'{title}"));
 }
 
