@@ -6,21 +6,21 @@ use pd_wire::rest::incident::Incident;
 use pd_wire::rest::log_entry::LogEntry;
 use pd_wire::rest::reference::Reference;
 
-use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
+use crate::output::{Cell, Column, Fit, TimeFormat, Tone, column, escape, shrinking, wide, yielding};
 use crate::time_args;
 
 pub(crate) const INCIDENT_COLUMNS: [Column<Incident>; 11] = [
     column("NUMBER", |incident, _| Cell::new(number(incident))),
     column("STATUS", |incident, _| status_cell(incident)),
     column("URGENCY", |incident, _| Cell::new(incident.urgency.as_str())),
-    column("SERVICE", |incident, _| Cell::new(incident.service.name())),
+    yielding("SERVICE", |incident, _| Cell::new(incident.service.name())),
     shrinking("TITLE", |incident, _| Cell::new(&incident.title)),
     column("CREATED", |incident, at| Cell::new(at.show(&incident.created_at))),
-    column("ASSIGNED", |incident, _| Cell::new(assignees(incident))),
+    yielding("ASSIGNED", |incident, _| Cell::new(assignees(incident))),
     wide("ID", |incident, _| Cell::new(&incident.head.id)),
     wide("ALERTS", |incident, _| Cell::new(incident.alert_counts.all.to_string())),
     wide("CHANGED", |incident, at| Cell::new(at.show(&incident.last_status_change_at))),
-    Column { shrinks: true, ..wide("KEY", |incident, _| Cell::optional(&incident.incident_key)) },
+    Column { fit: Fit::Shrinks, ..wide("KEY", |incident, _| Cell::optional(&incident.incident_key)) },
 ];
 
 pub(crate) const TIMELINE_COLUMNS: [Column<LogEntry>; 4] = [

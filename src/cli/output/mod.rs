@@ -29,7 +29,7 @@ pub(super) use escape::{escape, escape_json, escape_lines};
 pub(super) use jq::Filter;
 pub(super) use progress::Bar;
 pub(super) use sandbox::run_if_helper;
-pub(super) use table::{Cell, Column, Item, Tone, column, shrinking, wide};
+pub(super) use table::{Cell, Column, Fit, Item, Tone, column, shrinking, wide, yielding};
 pub(super) use template::Template;
 pub(super) use time::{TimeFormat, span};
 

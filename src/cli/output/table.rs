@@ -8,6 +8,9 @@ use serde::Serialize;
 use super::escape::escape;
 use super::time::TimeFormat;
 
+/// A name keeps at least this part of the terminal's width.
+const NAME_SHARE: u16 = 8;
+
 /// Meaning of a colour, which only adds to the text.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) enum Tone {
@@ -84,19 +87,32 @@ pub(crate) struct Column<T> {
     pub(crate) title: &'static str,
     /// Whether only `-o wide` and CSV have it.
     pub(crate) wide: bool,
-    /// Whether it shrinks on a narrow terminal.
-    pub(crate) shrinks: bool,
+    pub(crate) fit: Fit,
     pub(crate) cell: fn(&T, &TimeFormat) -> Cell,
+}
+
+/// What becomes of a column on a narrow terminal.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Fit {
+    Whole,
+    Shrinks,
+    /// Names are known by their beginnings, so they are cut before a text is.
+    ShrinksFirst,
 }
 
 /// A column that is always shown.
 pub(crate) const fn column<T>(title: &'static str, cell: fn(&T, &TimeFormat) -> Cell) -> Column<T> {
-    Column { title, wide: false, shrinks: false, cell }
+    Column { title, wide: false, fit: Fit::Whole, cell }
 }
 
 /// A column that is always shown, but shrinks on a narrow terminal.
 pub(crate) const fn shrinking<T>(title: &'static str, cell: fn(&T, &TimeFormat) -> Cell) -> Column<T> {
-    Column { shrinks: true, ..column(title, cell) }
+    Column { fit: Fit::Shrinks, ..column(title, cell) }
+}
+
+/// A column of names, which leave their room to a text beside them.
+pub(crate) const fn yielding<T>(title: &'static str, cell: fn(&T, &TimeFormat) -> Cell) -> Column<T> {
+    Column { fit: Fit::ShrinksFirst, ..column(title, cell) }
 }
 
 /// A column of the wide format only.
@@ -125,7 +141,7 @@ impl<T> Item<T> for Typed<T> {
 pub(super) struct FilledColumn<'a> {
     pub(super) title: &'static str,
     pub(super) wide: bool,
-    shrinks: bool,
+    fit: Fit,
     pub(super) cell: CellOfRow<'a>,
 }
 
@@ -135,7 +151,7 @@ pub(super) fn fill<'a, T>(columns: &'a [Column<T>], items: &'a [impl Item<T>]) -
     let fill_one = |column: &'a Column<T>| FilledColumn {
         title: column.title,
         wide: column.wide,
-        shrinks: column.shrinks,
+        fit: column.fit,
         cell: Box::new(move |row, moment| (column.cell)(items[row].fields(), moment)),
     };
     columns.iter().map(fill_one).collect()
@@ -168,21 +184,36 @@ pub(super) fn fitted(
         row.max_height(1);
         table.add_row(row);
     }
-    for (n, column) in columns.iter().enumerate() {
-        if let Some(shape) = table.column_mut(n) {
-            shape.set_padding(if n == 0 { (0, 1) } else { (1, 1) });
-            if column.shrinks {
-                shape.set_constraint(ColumnConstraint::LowerBoundary(Width::Fixed(12)));
-            } else {
-                shape.set_constraint(ColumnConstraint::ContentWidth);
+    let widths = with_names_cut(&table, columns);
+    for (n, (shape, column)) in table.column_iter_mut().zip(columns).enumerate() {
+        shape.set_padding(if n == 0 { (0, 1) } else { (1, 1) });
+        shape.set_constraint(match column.fit {
+            Fit::Whole => ColumnConstraint::ContentWidth,
+            Fit::Shrinks => ColumnConstraint::LowerBoundary(Width::Fixed(12)),
+            Fit::ShrinksFirst => {
+                ColumnConstraint::Absolute(Width::Fixed(widths[n].saturating_add(shape.padding_width())))
             }
-        }
+        });
     }
     table
         .lines()
         .zip(line_tones(tones, header))
         .map(|(line, tone)| tone.paint(line.trim_end()) + "\n")
         .collect()
+}
+
+/// The widths of the columns' texts, with names cut as far as the table is too wide.
+fn with_names_cut(table: &Table, columns: &[&FilledColumn<'_>]) -> Vec<u16> {
+    let mut widths = table.column_max_content_widths();
+    let Some(room) = table.width() else { return widths };
+    // Each column has a space on both sides, but the first on one only.
+    let needed = widths.iter().fold(0_u16, |sum, width| sum.saturating_add(*width).saturating_add(2));
+    let mut excess = needed.saturating_sub(1).saturating_sub(room);
+    for (width, _) in widths.iter_mut().zip(columns).filter(|(_, column)| column.fit == Fit::ShrinksFirst) {
+        let cut = excess.min(width.saturating_sub(room / NAME_SHARE));
+        (*width, excess) = (*width - cut, excess - cut);
+    }
+    widths
 }
 
 /// The tone of each line: that of its first cell with one.
@@ -237,6 +268,37 @@ mod tests {
         ");
         let coloured: Vec<_> = text.lines().map(|line| line.contains("\x1b[31m")).collect();
         assert_eq!(coloured, [false, true, true]);
+    }
+
+    #[test]
+    fn titles_keep_their_room_beside_long_names() {
+        use pd_wire::rest::incident::Incident;
+
+        use crate::incidents::view::INCIDENT_COLUMNS;
+
+        let title = "Disk /var/lib/db of db-7.fra.example.org is 97% full";
+        let service = "payments-gateway-production-europe-central-card-authorisation-service-2";
+        let people = "Maximiliane Oberhuber-Lichtenstein and her colleagues of the night shift";
+        for (service, assigned, width, shown) in [
+            (service, "ann", 120, &[title, "payments-gatew", "ann"][..]),
+            ("shop", people, 120, &[title, "shop", "Maximiliane"]),
+            (service, people, 80, &["Disk /var/lib/db", "payments-", "Maximil"]),
+            (service, people, 250, &[title, service, people]),
+        ] {
+            let mut incident = Incident { title: title.to_owned(), ..Incident::default() };
+            let named = serde_json::json!({"id": "PABC123", "type": "x", "summary": service});
+            incident.service = serde_json::from_value(named).expect("a reference");
+            let assignee = serde_json::json!({"id": "PABC123", "type": "x", "summary": assigned});
+            let assignments = serde_json::json!([{"at": "", "assignee": assignee}]);
+            incident.assignments = serde_json::from_value(assignments).expect("assignments");
+            let incidents = [incident];
+            let columns = fill::<Incident>(&INCIDENT_COLUMNS, &incidents);
+            let columns: Vec<_> = columns.iter().filter(|column| !column.wide).collect();
+            let text = fitted(&[0], &columns, &moment(), true, Some(width));
+            let text = anstream::adapter::strip_str(&text).to_string();
+            assert!(shown.iter().all(|part| text.contains(part)), "{text}");
+            assert!(text.lines().all(|line| line.chars().count() <= width.into()), "{text}");
+        }
     }
 
     #[test]

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
-use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
+use crate::output::{Cell, Column, Fit, TimeFormat, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 use crate::time_args::length;
 
@@ -148,7 +148,7 @@ const REPORTS: [Column<Drill>; 9] = [
     column("LATE", |drill, _| sum(drill, |canaries| canaries.late)),
     column("REPEATED", |drill, _| sum(drill, |canaries| canaries.repeated)),
     column("ID", |drill, _| Cell::new(&drill.id)),
-    Column { shrinks: true, ..wide("REASON", |drill, _| Cell::optional(&drill.reason)) },
+    Column { fit: Fit::Shrinks, ..wide("REASON", |drill, _| Cell::optional(&drill.reason)) },
 ];
 
 /// The result, or the phase of a running drill.

@@ -15,7 +15,7 @@ use crate::error::Exit;
 use crate::incidents::view::time_cell;
 use crate::lookup;
 use crate::object::{Object, Removal, takes};
-use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
+use crate::output::{Cell, Column, Fit, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 use crate::time_args::{ZoneArgs, length};
 
@@ -105,7 +105,7 @@ const COLUMNS: [Column<Heartbeat>; 8] = [
     column("SERVICE", |it, _| Cell::new(it.service.name())),
     wide("PERIOD", |it, _| Cell::new(it.cron.clone().unwrap_or_else(|| format!("{}s", it.period)))),
     wide("ID", |it, _| Cell::new(&it.head.id)),
-    Column { shrinks: true, ..wide("URL", |it, _| Cell::new(&it.url)) },
+    Column { fit: Fit::Shrinks, ..wide("URL", |it, _| Cell::new(&it.url)) },
 ];
 
 const HEARTBEATS: Object<Heartbeat> = Object::new(Kind::Heartbeat, &COLUMNS);

@@ -4,7 +4,7 @@ use pd_base::config::StoreUrl;
 use pd_server::offline::{self, Check, CheckStatus};
 
 use crate::error::Exit;
-use crate::output::{Cell, Column, Tone, column, shrinking, wide};
+use crate::output::{Cell, Column, Fit, Tone, column, shrinking, wide};
 use crate::server::serve::InstallationArgs;
 use crate::session::Session;
 
@@ -29,7 +29,7 @@ pub(super) struct Args {
 }
 
 const COLUMNS: [Column<Check>; 4] = [
-    Column { shrinks: true, ..wide("STORE", |check, _| Cell::new(&check.store)) },
+    Column { fit: Fit::Shrinks, ..wide("STORE", |check, _| Cell::new(&check.store)) },
     column("CHECK", |check, _| Cell::new(check.check)),
     column("VERDICT", |check, _| match check.verdict {
         CheckStatus::Ok => Cell::new("ok"),
