@@ -6,7 +6,7 @@ use pd_base::address;
 use pd_base::integration::IntegrationKind;
 use pd_import::layers::{DAY, WEEK, length};
 use pd_wire::configuration::{
-    Configuration, Integration, Layer, Level, Policy, Schedule, Service, Target, User,
+    Configuration, Integration, Layer, Level, Policy, Rule, Schedule, Service, Target, User,
 };
 
 use super::{apply, export};
@@ -19,6 +19,8 @@ use crate::on_call::user::create::{add_wakers, new_user};
 use crate::output::escape;
 use crate::session::Session;
 use crate::time_args::{self, WallClock};
+
+const WARNINGS_RULE: &str = "warnings wake";
 
 /// Set up a team by answering ten questions
 ///
@@ -35,6 +37,12 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let client = session.client().await?;
     let (lines, user, service) = questions(session, &export::current(&client).await?)?;
     apply::apply_lines(session, &client, lines.clone(), true).await?;
+    session.out.note(
+        "events of the severity info, such as Opsgenie's P5, get low urgency, which is e-mail for new users; all others wake",
+    );
+    session.out.note(&escape(&format!(
+        "for quiet warnings, too: pd rule remove '{WARNINGS_RULE}' --service '{service}'"
+    )));
     if args.dry.is_set() {
         return Ok(Exit::Ok);
     }
@@ -147,7 +155,15 @@ fn questions(
         services: Some(vec![Service {
             name: service.clone(),
             escalation_policy: name.clone(),
+            urgency: Some("severity_based".to_owned()),
             integrations: Some(vec![sender]),
+            // By severity alone, warnings would be quiet, too. That is for the team to choose.
+            event_rules: Some(vec![Rule {
+                name: WARNINGS_RULE.to_owned(),
+                when: Some("severity == 'warning'".to_owned()),
+                severity: Some("error".to_owned()),
+                ..Rule::default()
+            }]),
             ..Service::default()
         }]),
         teams: Some(vec![team::new_team(name, emails)]),

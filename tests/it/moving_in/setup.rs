@@ -2,8 +2,9 @@
 
 use pd_kit::doubles::http::Server;
 use pd_kit::rig::screen::Screen;
+use serde_json::{Value, json};
 
-use super::{LIMIT, ends, has, run, start};
+use super::{LIMIT, ends, has, incident, run, start};
 
 const USERS: &str = "for it in eve bob cleo; do pd user create $it@example.org; done";
 
@@ -129,6 +130,39 @@ fn ten_answers_lead_to_a_test_page() {
         &["webhook_configs"],
     );
     has(&String::from_utf8_lossy(&phone.wait_for(before + 1, LIMIT)[before].body), &["it works"]);
+}
+
+#[test]
+fn on_a_service_of_setup_only_information_wakes_nobody() {
+    let (rig, phone) = (start(), Server::start());
+    let answers = format!("\nUTC\neve@example.org\n{}\n\n\n\n\nshop\nopsgenie", phone.url());
+    let said = run(&rig, &format!("echo '{answers}' | pd setup"));
+    has(&said, &["severity info", "low urgency"]);
+    let key = run(&rig, "pd service show shop --jq '.integrations[0].integration_key'");
+    let (key, mut number) = (key.trim(), 0);
+    let mut urgency = |path: &str, body: Value| {
+        assert_eq!(rig.request("POST", path, Some(body.to_string().as_bytes())).unwrap().status, 202);
+        number += 1;
+        incident(&rig, number)["urgency"].take()
+    };
+    let event = |title: &str, severity: Value| {
+        let payload = json!({"summary": title, "source": "host", "severity": severity});
+        json!({"routing_key": key, "event_action": "trigger", "payload": payload})
+    };
+    assert_eq!(urgency("/v2/enqueue", event("quiet", json!("info"))), "low");
+    for (priority, title, expected) in [("P5", "quiet", "low"), ("P4", "loud", "high")] {
+        let alert = json!({"message": title, "priority": priority});
+        assert_eq!(urgency(&format!("/v2/alerts?apiKey={key}"), alert), expected, "{priority}");
+    }
+    for severity in [Value::Null, json!("purple"), json!("warning"), json!("critical")] {
+        assert_eq!(urgency("/v2/enqueue", event("loud", severity.clone())), "high", "{severity}");
+    }
+    let got =
+        |title: &str| phone.requests().iter().any(|it| String::from_utf8_lossy(&it.body).contains(title));
+    rig.wait_until("the telephone rings", LIMIT, || got("loud"));
+    assert!(!got("quiet"));
+    run(&rig, &said[said.find("pd rule remove").unwrap()..].lines().take(1).collect::<String>());
+    assert_eq!(urgency("/v2/enqueue", event("quiet", json!("warning"))), "low");
 }
 
 #[test]
