@@ -4,8 +4,10 @@
 //! leaves the value unchanged.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::OnceLock;
 
+use pd_base::integration::key_of_grafana_oncall;
 use pd_base::time::Timestamp;
 use url::Url;
 
@@ -20,7 +22,7 @@ use super::user::{ContactMethod, User};
 /// Kinds of data that not everybody can see.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PrivateData {
-    /// The key of an integration or a heartbeat: whoever has it can resolve incidents.
+    /// The key of an integration or a heartbeat, or the mail address of an integration: whoever has it can resolve incidents.
     Key,
     /// The address of a webhook or a device, which is often a credential.
     Credential,
@@ -152,48 +154,140 @@ pub fn key_of(state: &State, id: ObjectId) -> Option<RoutingKey> {
 }
 
 const KEY_LEN: usize = 32;
+/// Grafana OnCall's keys are shorter, and senders go on using them as they are.
+const SHORT_KEY_LEN: usize = 25;
+/// Of the part of a mail address before the `@`, and of a key with hyphens in it.
+const SPELLING_MAX: usize = 64;
 /// Number of texts in one answer that are looked up directly. Only for more is a filter built, which reads every key of
 /// the account. Most answers, and the parts of a stream, have few.
 const DIRECT_LOOKUPS_MAX: usize = 100;
 
-/// The text with every key of the account hidden, wherever it occurs: monitoring sends keys in details, too. `None`: it
-/// contains none.
+/// Places in a text, in order, each with the object whose secret is there.
+type Found = Vec<(Range<usize>, ObjectId)>;
+
+/// The text with every key of the account and every mail address of an integration hidden, wherever it occurs and in
+/// each spelling that is accepted: monitoring sends them in details, too. `None`: it contains none.
 pub fn hide_keys(state: &State, text: &[u8]) -> Option<Vec<u8>> {
-    let (mut shown, mut copied, mut at) = (Vec::new(), 0, 0);
-    let (mut looked_up, mut sieve) = (0, None);
-    while at + KEY_LEN <= text.len() {
-        // Searched from the end: most words are too short, and are skipped in one step.
-        let Some(gap) = text[at..at + KEY_LEN].iter().rposition(|byte| !byte.is_ascii_alphanumeric()) else {
-            let window = &text[at..at + KEY_LEN];
-            looked_up += 1;
-            let may_be = looked_up <= DIRECT_LOOKUPS_MAX
-                || sieve.get_or_insert_with(|| KeyFilter::of(state)).may_have(window);
-            match may_be.then(|| key_owner(state, window)).flatten() {
-                Some(id) => {
-                    shown.extend_from_slice(&text[copied..at]);
-                    shown.extend_from_slice(placeholder(id).as_bytes());
-                    at += KEY_LEN;
-                    copied = at;
-                }
-                // A key may follow `\n` or `%2F` without a gap.
-                None => at += 1,
-            }
-            continue;
-        };
-        at += gap + 1;
-    }
-    if copied == 0 {
+    // Addresses come first, since one may contain a key.
+    let without_addresses = with_placeholders(text, find_addresses(state, text));
+    let text = without_addresses.as_deref().unwrap_or(text);
+    with_placeholders(text, find_keys(state, text)).or(without_addresses)
+}
+
+fn with_placeholders(text: &[u8], found: Found) -> Option<Vec<u8>> {
+    if found.is_empty() {
         return None;
+    }
+    let (mut shown, mut copied) = (Vec::new(), 0);
+    for (place, id) in found {
+        shown.extend_from_slice(&text[copied..place.start]);
+        shown.extend_from_slice(placeholder(id).as_bytes());
+        copied = place.end;
     }
     shown.extend_from_slice(&text[copied..]);
     Some(shown)
 }
 
-/// The object that this key belongs to; `None`: it is no key.
-fn key_owner(state: &State, text: &[u8]) -> Option<ObjectId> {
-    let key: RoutingKey = std::str::from_utf8(text).ok()?.parse().ok()?;
+fn find_keys(state: &State, text: &[u8]) -> Found {
+    let (mut found, mut at) = (Vec::new(), 0);
+    let (mut looked_up, mut sieve) = (0, None);
+    while let Some(window) = text.get(at..at + SHORT_KEY_LEN) {
+        // Searched from the end: most words are too short, and are skipped in one step.
+        if let Some(gap) = window.iter().rposition(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-') {
+            at += gap + 1;
+            continue;
+        }
+        looked_up += 1;
+        let may_be = looked_up <= DIRECT_LOOKUPS_MAX
+            || sieve.get_or_insert_with(|| KeyFilter::of(state)).may_have(window);
+        match may_be.then(|| leading_key(state, &text[at..])).flatten() {
+            Some((length, id)) => {
+                found.push((at..at + length, id));
+                at += length;
+            }
+            // A key may follow `\n` or `%2F` without a gap.
+            None => at += 1,
+        }
+    }
+    found
+}
+
+/// The length and the owner of the key that this text begins with. Hyphens in it do not count: Opsgenie's have some.
+fn leading_key(state: &State, text: &[u8]) -> Option<(usize, ObjectId)> {
+    let mut key = String::with_capacity(KEY_LEN);
+    for (length, byte) in (1..=SPELLING_MAX).zip(text) {
+        match byte {
+            b'-' if !key.is_empty() => continue,
+            _ if byte.is_ascii_alphanumeric() => key.push(char::from(*byte)),
+            _ => return None,
+        }
+        if [SHORT_KEY_LEN, KEY_LEN].contains(&key.len()) {
+            let owner = key_owner(state, key_of_grafana_oncall(&key).parse().ok()?);
+            if owner.is_some() || key.len() == KEY_LEN {
+                return owner.map(|id| (length, id));
+            }
+        }
+    }
+    None
+}
+
+fn key_owner(state: &State, key: RoutingKey) -> Option<ObjectId> {
     let integration = state.routing_keys.get(&key).map(|(_, integration)| integration.object_id());
     integration.or_else(|| state.heartbeat_keys.get(&key).map(|id| id.object_id()))
+}
+
+fn find_addresses(state: &State, text: &[u8]) -> Found {
+    let mut found = Found::new();
+    if state.mail_addresses.is_empty() {
+        return found;
+    }
+    // What comes before the last sign or address is no part of the next.
+    let mut searched = 0;
+    for at in 0..text.len() {
+        let domain_at = match text[at..] {
+            _ if at < searched => continue,
+            [b'@', ..] => at + 1,
+            [b'%', b'4', b'0', ..] => at + 3,
+            _ => continue,
+        };
+        let from = searched.max(at.saturating_sub(SPELLING_MAX));
+        let from = text[from..at]
+            .iter()
+            .rposition(|byte| b" \"<>,".contains(byte))
+            .map_or(from, |gap| from + gap + 1);
+        let address = (from..at).filter(|start| begins_word(&text[..*start])).find_map(|start| {
+            let (length, id) = address_owner(state, &text[start..at], &text[domain_at..])?;
+            Some((start..domain_at + length, id))
+        });
+        searched = address.as_ref().map_or(domain_at, |(place, _)| place.end);
+        found.extend(address);
+    }
+    found
+}
+
+/// Whether a word can begin after this text, which may end in an escape of JSON or of a URL.
+fn begins_word(before: &[u8]) -> bool {
+    match before {
+        [.., b'\\', _] | [.., b'%', _, _] | [.., b'\\', b'u', _, _, _, _] | [] => true,
+        [.., last] => !last.is_ascii_alphanumeric(),
+    }
+}
+
+/// The length of the domain that `rest` begins with, and the integration that gets mail for this name there. Like a
+/// mail's recipient, the name may be in any case and have a `+tag`.
+fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, ObjectId)> {
+    let lower = |text: &[u8]| std::str::from_utf8(text).ok().map(str::to_lowercase);
+    let name = lower(name)?.replace("%2b", "+");
+    let untagged = name.split_once('+').map(|(untagged, _)| untagged);
+    [name.as_str()].into_iter().chain(untagged).find_map(|name| {
+        let start = format!("{name}@");
+        let all = state.mail_addresses.range(start.clone()..);
+        let (domain, key) = all
+            .map_while(|(address, key)| Some((address.strip_prefix(&start)?, key)))
+            .filter(|(domain, _)| rest.get(..domain.len()).and_then(lower).as_deref() == Some(*domain))
+            .last()?;
+        Some((domain.len(), key_owner(state, *key)?))
+    })
 }
 
 /// Rules out most texts that are no keys by their first bytes, because a long text is checked at each position.
@@ -218,7 +312,8 @@ impl KeyFilter {
     }
 
     fn place(text: &[u8]) -> (usize, u64) {
-        let folded = text.iter().take(8).fold(0u32, |sum, byte| sum.wrapping_mul(131) ^ u32::from(*byte));
+        let first = text.iter().filter(|byte| **byte != b'-').take(8);
+        let folded = first.fold(0u32, |sum, byte| sum.wrapping_mul(131) ^ u32::from(*byte));
         let bit = folded.wrapping_mul(0x9E37_79B9) as usize >> 16;
         (bit / 64, 1 << (bit % 64))
     }
@@ -302,6 +397,41 @@ mod tests {
         for text in [String::new(), "short".to_owned(), "f".repeat(500), key.as_str()[1..].to_owned() + "-0"]
         {
             assert_eq!(without(&text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn every_spelling_that_can_act_is_hidden() {
+        let mut state = State::default();
+        for (key, id, address) in [
+            ("eb243592faa24ba2a551a1afdf565c88", "PINT001", "shop-3fa9c1@pd.example.org"),
+            ("Xq3LmN8pRs2TuV5wYz7AbC9dE0oncall", "PINT002", "xq3lmn8prs2tuv5wyz7abc9de@in.example.org"),
+            ("00000000000000000000000000000003", "PINT003", "b@example.org"),
+        ] {
+            let key = key.parse().unwrap();
+            state.routing_keys.insert(key, ("PSERV01".parse().unwrap(), id.parse().unwrap()));
+            state.mail_addresses.insert(address.to_owned(), key);
+        }
+        let table = [
+            ("GenieKey eb243592-faa2-4ba2-a551-a1afdf565c88.", "GenieKey (hidden PINT001)."),
+            ("key--eb24-3592faa24ba2a551a1afdf565c88-x", "key--(hidden PINT001)-x"),
+            ("/v1/webhook/Xq3LmN8pRs2TuV5wYz7AbC9dE/", "/v1/webhook/(hidden PINT002)/"),
+            ("Xq3LmN8pRs2TuV5wYz7AbC9dE@in.example.org", "(hidden PINT002)"),
+            ("To: Shop <Shop-3FA9C1@PD.example.org>", "To: Shop <(hidden PINT001)>"),
+            (r"é\nshop-3fa9c1+db@pd.example.org…", r"é\n(hidden PINT001)…"),
+            ("?to%3Dshop-3fa9c1%2Bdb%40pd.example.org&a", "?to%3D(hidden PINT001)&a"),
+            ("b@example.org,b@example.org;@", "(hidden PINT003),(hidden PINT003);@"),
+            ("b@example.org eb243592-faa2-4ba2-a551-a1afdf565c88", "(hidden PINT003) (hidden PINT001)"),
+        ];
+        // After the long word, keys have to pass the filter.
+        for before in [String::new(), "f".repeat(4 * DIRECT_LOOKUPS_MAX) + " "] {
+            for (text, shown) in table {
+                let found = hide_keys(&state, format!("{before}{text}").as_bytes()).unwrap_or_default();
+                assert_eq!(String::from_utf8(found).unwrap(), format!("{before}{shown}"));
+            }
+        }
+        for text in ["bob@example.org", "b@example.net", "@", "b@", "eb243592-faa2-4ba2-a551-a1afdf565c89"] {
+            assert_eq!(hide_keys(&state, text.as_bytes()), None, "{text}");
         }
     }
 }

@@ -9,6 +9,7 @@ use pd_base::kind::EVENTS_V2;
 use pd_domain::desired::DesiredIntegration;
 use pd_domain::format;
 use pd_domain::incidents::state::State;
+use pd_domain::privacy::placeholder_id;
 use pd_domain::service::{Integration, IntegrationSetup};
 use pd_pipeline::keyring::Keyring;
 use pd_senders::Translator;
@@ -62,7 +63,7 @@ pub(crate) fn checked_setup(
     state: &State,
     keyring: &Keyring,
     ids: &dyn Ids,
-    settings: Option<Settings>,
+    mut settings: Option<Settings>,
     secret: Option<&str>,
 ) -> Result<IntegrationSetup, String> {
     // An older process that decided the command would drop them silently.
@@ -70,6 +71,13 @@ pub(crate) fn checked_setup(
         format::refusal(state.format, format::SENDERS).filter(|_| settings.is_some() || secret.is_some())
     {
         return Err(format!("settings: {reason}"));
+    }
+    if let Some(address) = settings.as_mut().and_then(|it| it.integration_email.as_mut())
+        && let Some(id) = placeholder_id(address)
+    {
+        let known = state.integration(id.into()).and_then(|(_, it)| it.settings.integration_email.clone());
+        *address =
+            known.ok_or("integration_email: it is hidden and unknown here: write the address itself")?;
     }
     settings.as_ref().map(Translator::new).transpose()?;
     let secret = secret.map(|plain| keyring.seal_signing_secret(plain, ids)).transpose();

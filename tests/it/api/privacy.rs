@@ -4,7 +4,9 @@ use std::fmt::Write as _;
 
 use http_body_util::BodyExt as _;
 use pd_api::deps::Settings;
+use pd_domain::command::Operation;
 use pd_domain::event::EventAction;
+use pd_domain::format::NEWEST;
 use serde_json::{Value, json};
 
 use super::audit;
@@ -13,6 +15,8 @@ use super::fixture::{ApiResponse, Fixture, routing_key};
 const PHONE: &str = "15123456789";
 const HOOK: &str = "T0/B0/hush";
 const MAIL: &str = "bob.at.home@example.net";
+const INBOX: &str = "shop-3fa9c1d07e@pd.example.org";
+const GENIE: &str = "eb243592-faa2-4ba2-a551-a1afdf565c88";
 /// Everything that `include[]` accepts.
 const INCLUDE: [&str; 12] = [
     "integrations",
@@ -42,8 +46,9 @@ async fn send(world: &Fixture, token: &str, request: &str, body: Option<Value>) 
 }
 
 /// Creates Bob, who has a telephone number, a webhook and a private e-mail address; a heartbeat; and an incident whose
-/// event contains the routing key and the heartbeat's key. Returns Bob's id, his token and the heartbeat's key.
+/// event contains the keys and a mail address of its service. Returns Bob's id, his token and the heartbeat's key.
 async fn create_private_data(world: &Fixture) -> (String, String, String) {
+    world.submit(Operation::EnableFormat { format: NEWEST });
     let (bob, token) = create_user(world, "bob", "limited_user").await;
     for (kind, address) in [
         ("sms_contact_method", format!("+49{PHONE}")),
@@ -57,7 +62,14 @@ async fn create_private_data(world: &Fixture) -> (String, String, String) {
     let beat = json!({"heartbeat": {"name": "backup", "period": 3600, "service": {"id": service}}});
     let beat = world.call("POST", "/heartbeats", Some(beat)).await.expect(201);
     let beat = beat["heartbeat"]["key"].as_str().unwrap().to_owned();
-    world.send_event(EventAction::Trigger, &format!("{}/{beat}", routing_key()));
+    for integration in [
+        json!({"type": "generic_email_inbound_integration", "integration_email": INBOX}),
+        json!({"type": "opsgenie_inbound_integration", "key": GENIE}),
+    ] {
+        let path = format!("/services/{service}/integrations");
+        world.call("POST", &path, Some(json!({ "integration": integration }))).await.expect(201);
+    }
+    world.send_event(EventAction::Trigger, &format!("{}/{beat} {INBOX} {GENIE}", routing_key()));
     (bob, token, beat)
 }
 
@@ -88,7 +100,7 @@ async fn no_route_shows_what_the_rule_hides() {
     let world = Fixture::new();
     let (_, bob, beat) = create_private_data(&world).await;
     let key = routing_key().to_string();
-    let secrets = [key.as_str(), &beat, HOOK, PHONE, MAIL];
+    let secrets = [key.as_str(), &beat, INBOX, GENIE, HOOK, PHONE, MAIL];
     let include: String = INCLUDE.iter().map(|name| format!("&include[]={name}")).collect();
     let mut paths = Vec::new();
     for route in routes() {
@@ -97,18 +109,21 @@ async fn no_route_shows_what_the_rule_hides() {
         );
     }
     assert!(paths.len() > 45, "{paths:?}");
-    let mut readers = vec![("bob himself", bob, [false, false, true, true, true])];
+    let mut readers = vec![("bob himself", bob, [false, false, false, false, true, true, true])];
+    let agent = json!({"token": {"label": "assistant", "scope": "agent"}});
+    let agent = world.call("POST", "/tokens", Some(agent)).await.expect(201);
+    readers.push(("agent", agent["token"]["token"].as_str().unwrap().to_owned(), [false; 7]));
     for (role, sees) in [
-        ("observer", [false; 5]),
-        ("restricted_access", [false; 5]),
-        ("limited_user", [false; 5]),
-        ("user", [true, true, false, false, false]),
-        ("admin", [true; 5]),
+        ("observer", [false; 7]),
+        ("restricted_access", [false; 7]),
+        ("limited_user", [false; 7]),
+        ("user", [true, true, true, true, false, false, false]),
+        ("admin", [true; 7]),
     ] {
         readers.push((role, create_user(&world, role, role).await.1, sees));
     }
     for (role, token, sees) in readers {
-        let mut found = [None; 5];
+        let mut found = [None; 7];
         for path in &paths {
             let answer = send(&world, &token, path, None).await;
             for (secret, found) in secrets.iter().zip(&mut found) {
@@ -125,7 +140,7 @@ async fn no_route_shows_what_the_rule_hides() {
 async fn neither_the_page_nor_the_stream_shows_keys() {
     let world = Fixture::with_streams(Settings::default());
     let (_, _, beat) = create_private_data(&world).await;
-    let keys = [routing_key().to_string(), beat];
+    let keys = [routing_key().to_string(), beat, INBOX.to_owned(), GENIE.to_owned()];
     let incident = world.get("/incidents").await["incidents"][0].take();
     let page = incident["html_url"].as_str().unwrap().split_once("/i/").unwrap().1.to_owned();
     let page = world.send("GET", &format!("/i/{page}"), &[], None).await.text;
