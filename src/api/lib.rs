@@ -44,6 +44,7 @@ use crate::on_call::{
 };
 pub use crate::rest::auth::sha256_hex;
 use crate::rest::auth::{self, RateLimit};
+use crate::rest::computing::Computing;
 use crate::rest::context::Api;
 pub use crate::rest::error::Error;
 pub use crate::rest::paths::normalize_paths;
@@ -65,6 +66,7 @@ pub fn router(deps: Deps) -> Router {
     let routes = routes_with_token();
     let oncall_cache = oncalls::OnCallCache::default();
     let api = Api {
+        computing: Computing::new(Arc::clone(&deps.clock)),
         deps,
         routes: routes.table,
         rate_limit: limit,

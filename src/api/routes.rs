@@ -1,6 +1,7 @@
 //! The routes that need a token, each with the access that it needs. Every file of handlers declares its own.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::handler::Handler;
@@ -8,6 +9,7 @@ use axum::routing::{self, MethodRouter};
 use http::Method;
 use pd_domain::access::Access;
 
+use crate::rest::computing::BUDGET;
 use crate::rest::context::Api;
 
 #[derive(Clone, Copy, Debug)]
@@ -20,6 +22,8 @@ pub struct Route {
     pub access: Access,
     /// What users with less access may do here for themselves.
     pub self_service: Option<SelfService>,
+    /// How long it may compute, off the threads that take events; `None`: its work is brief.
+    pub budget: Option<Duration>,
 }
 
 /// What users may do for themselves, in the words of the table in `docs/access.md`.
@@ -82,7 +86,7 @@ impl Routes {
         access: Access,
         handler: MethodRouter<Arc<Api>>,
     ) -> Self {
-        self.table.push(Route { method, path, access, self_service: None });
+        self.table.push(Route { method, path, access, self_service: None, budget: None });
         self.router = self.router.route(path, handler);
         self
     }
@@ -91,6 +95,18 @@ impl Routes {
     pub(super) fn or_self(mut self, own: SelfService) -> Self {
         if let Some(route) = self.table.last_mut() {
             route.self_service = Some(own);
+        }
+        self
+    }
+
+    /// The route before may compute long.
+    pub(super) fn computes(self) -> Self {
+        self.computes_for(BUDGET)
+    }
+
+    pub(super) fn computes_for(mut self, budget: Duration) -> Self {
+        if let Some(route) = self.table.last_mut() {
+            route.budget = Some(budget);
         }
         self
     }
@@ -111,7 +127,13 @@ pub fn table() -> Vec<Route> {
 pub(super) fn find(table: &[Route], method: &Method, path: &str) -> Route {
     let method = if *method == Method::HEAD { &Method::GET } else { method };
     let found = table.iter().find(|route| route.method == method.as_str() && route.path == path);
-    found.copied().unwrap_or(Route { method: "", path: "", access: Access::Administer, self_service: None })
+    found.copied().unwrap_or(Route {
+        method: "",
+        path: "",
+        access: Access::Administer,
+        self_service: None,
+        budget: None,
+    })
 }
 
 #[cfg(test)]
@@ -134,6 +156,18 @@ mod tests {
             (Method::PATCH, "/services/{id}", Administer),
         ] {
             assert_eq!(find(&table, &method, route).access, expected, "{method} {route}");
+        }
+    }
+
+    #[test]
+    fn acknowledging_never_takes_turns_with_reports() {
+        let table = table();
+        let budget = |method, path| find(&table, &method, path).budget;
+        for path in ["/reports/people", "/calendars", "/simulate", "/event_rules/trial"] {
+            assert_eq!(budget(Method::POST, path), Some(BUDGET), "{path}");
+        }
+        for path in ["/incidents", "/incidents/{id}"] {
+            assert_eq!([budget(Method::GET, path), budget(Method::PUT, path)], [None, None], "{path}");
         }
     }
 

@@ -319,6 +319,18 @@ const ROWS: &[(&str, &[Row])] = &[
             ("the body of a configuration", "api/rest/body", "CONFIGURATION_BYTES_MAX", "refused with 413"),
             ("concurrent requests with longer bodies", "api/rest/body", "LARGE_BODIES_MAX", "others wait"),
             (
+                "requests that compute at the same time",
+                "api/rest/computing",
+                "THREADS_MAX",
+                "they take turns",
+            ),
+            (
+                "time that a report, a calendar or another long read computes",
+                "api/rest/computing",
+                "BUDGET",
+                REFUSED,
+            ),
+            (
                 "minimum speed of a body in bytes per second",
                 "server/listen/http_bodies",
                 "BYTES_PER_SECOND_MIN",

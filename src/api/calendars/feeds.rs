@@ -20,6 +20,7 @@ use super::ical;
 use crate::configuration::tokens;
 use crate::rest::auth::{find_by_secret, sha256_hex};
 use crate::rest::body::Body;
+use crate::rest::computing::BUDGET;
 use crate::rest::context::{Api, RequestContext};
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_in_path, id_of};
@@ -115,9 +116,10 @@ pub(crate) async fn ical(Extract(api): Extract<Arc<Api>>, Path(file): Path<Strin
     };
     let now = api.deps.clock.now();
     let range = Span { start: now.minus(BACK), end: now.plus(AHEAD) };
-    let text = ical::write(&state, feed.of, range, now);
+    let of = feed.of;
     let kind = HeaderValue::from_static("text/calendar; charset=utf-8");
     let private = HeaderValue::from_static("private, max-age=300");
     let headers = [(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, private)];
-    (StatusCode::OK, headers, text).into_response()
+    let work = async move { (StatusCode::OK, headers, ical::write(&state, of, range, now)).into_response() };
+    api.computing.run(BUDGET, Box::pin(work)).await
 }

@@ -32,7 +32,7 @@ pub(crate) struct Group {
 
 /// Reads a file: the absences, and a report. Whole days are in `zone`, or without it in each user's own zone; users
 /// whose days begin at other times are separate groups. There is always at least one group.
-pub(crate) fn groups(
+pub(crate) async fn groups(
     cx: &RequestContext,
     text: &str,
     users: &[UserId],
@@ -56,9 +56,10 @@ pub(crate) fn groups(
             continue;
         }
         let theirs = home(user);
-        let place = match zones.get(theirs.name()) {
-            Some(place) => *place,
+        let place = match zones.get(theirs.name()).copied() {
+            Some(place) => place,
             None => {
+                tokio::task::yield_now().await;
                 let absences = found.spans(&theirs);
                 let same = groups.iter().position(|group| group.absences == absences);
                 let place = same.unwrap_or(groups.len());

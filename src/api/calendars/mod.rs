@@ -34,8 +34,10 @@ pub(super) fn routes() -> Routes {
     Routes::default()
         .get("/calendars", Observe, list::<Calendar>)
         .post("/calendars", Configure, create)
+        .computes()
         .get("/calendars/{id}", Observe, get::<Calendar>)
         .put("/calendars/{id}", Configure, update)
+        .computes()
         .delete("/calendars/{id}", Configure, delete::<Calendar>)
 }
 
@@ -61,7 +63,7 @@ async fn create(
     mut cx: RequestContext,
     LargeBody(One(new), _place): LargeBody<One<CalendarUpdate>>,
 ) -> Reply {
-    let CalendarChanges { first, others, import } = change(&cx, None, new)?;
+    let CalendarChanges { first, others, import } = change(&cx, None, new).await?;
     let id = cx.submit_new(Operation::CreateCalendar(Box::new(first)), None, "calendar").await?;
     let others = set_other_calendars(&mut cx, others, Vec::new()).await?;
     reply::created(calendar_with_import(&cx, id.as_str(), import, &others)?)
@@ -74,7 +76,7 @@ async fn update(
 ) -> Reply {
     let old = cx.object::<Calendar>(&id)?;
     let named = update.users.is_some() && update.ical.is_some();
-    let CalendarChanges { first, mut others, import } = change(&cx, Some(&old), update)?;
+    let CalendarChanges { first, mut others, import } = change(&cx, Some(&old), update).await?;
     let name = first.name.clone().unwrap_or_else(|| old.name.clone());
     // The calendars of the last import for the same users.
     let wanted: BTreeSet<UserId> =
@@ -121,7 +123,7 @@ struct CalendarChanges {
     import: Option<wire::Import>,
 }
 
-fn change(
+async fn change(
     cx: &RequestContext,
     old: Option<&Calendar>,
     update: CalendarUpdate,
@@ -139,7 +141,7 @@ fn change(
         (Some(absences), None) => one(users, Some(spans(zone.unwrap_or_else(Zone::utc), &absences)?)),
         (None, Some(text)) => {
             let whose = users.as_deref().or(old.map(|old| &*old.users)).unwrap_or_default();
-            let (groups, import) = ical_import::groups(cx, &text, whose, zone)?;
+            let (groups, import) = ical_import::groups(cx, &text, whose, zone).await?;
             let all_in_one = groups.len() == 1;
             let mut groups = groups.into_iter().map(|group| {
                 let users = if all_in_one { users.clone() } else { Some(group.users) };

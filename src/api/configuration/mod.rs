@@ -5,6 +5,7 @@ pub mod tokens;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::access::Access::{Administer, Configure, Observe};
@@ -39,12 +40,15 @@ const FIELD_NAMES: [(&str, &str); 4] = [
     ("recurrence", "weekly"),
 ];
 
+/// The size of its body bounds the work for a configuration, and no budget ends it half applied.
 pub(super) fn routes() -> Routes {
-    Routes::default().get("/configuration", Observe, export).post("/configuration", Administer, apply).post(
-        "/configuration/on_call",
-        Configure,
-        apply_on_call,
-    )
+    Routes::default()
+        .get("/configuration", Observe, export)
+        .computes()
+        .post("/configuration", Administer, apply)
+        .computes_for(Duration::MAX)
+        .post("/configuration/on_call", Configure, apply_on_call)
+        .computes_for(Duration::MAX)
 }
 
 async fn export(cx: RequestContext) -> Reply {

@@ -18,7 +18,7 @@ const PEOPLE_MAX: usize = 1_000;
 const REASONS_MAX: usize = 200;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/incidents/{id}/explanation", Observe, explain)
+    Routes::default().get("/incidents/{id}/explanation", Observe, explain).computes()
 }
 
 async fn explain(cx: RequestContext, Path(id): Path<String>) -> Reply {

@@ -55,12 +55,13 @@ pub(crate) async fn incidents(
             "more than {INCIDENTS_MAX} incidents: choose a shorter time, or fewer services"
         )));
     }
-    let read = stream::iter(numbers).map(move |number| async move {
+    let read = stream::iter(numbers).map(move |number| cx.find_number(number)).buffered(READS);
+    let found = read.try_filter_map(|found| async move {
         // Those in the state are there at once, and other requests must not wait for all of them.
-        tokio::task::coop::consume_budget().await;
-        cx.find_number(number).await
+        tokio::task::yield_now().await;
+        Ok(found)
     });
-    Ok(read.buffered(READS).try_filter_map(|found| std::future::ready(Ok(found))).boxed())
+    Ok(found.boxed())
 }
 
 pub(crate) fn service_name(cx: &RequestContext, found: &LoadedIncident) -> Arc<str> {

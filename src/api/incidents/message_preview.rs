@@ -12,7 +12,7 @@ use crate::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
     // Its links act in the name of the caller, as those of a real message do.
-    Routes::default().get("/incidents/{id}/message_preview", Respond, preview)
+    Routes::default().get("/incidents/{id}/message_preview", Respond, preview).computes()
 }
 
 async fn preview(cx: RequestContext, Path(id): Path<String>) -> Reply {
@@ -31,6 +31,7 @@ async fn preview(cx: RequestContext, Path(id): Path<String>) -> Reply {
     let mut previews = Vec::new();
     for channel in channels {
         previews.extend(cx.deps().previews.preview(&cx.state, user, &incident, channel).await);
+        tokio::task::yield_now().await;
     }
     reply::many(previews)
 }

@@ -70,9 +70,12 @@ pub(super) fn routes() -> Routes {
         .put("/incidents/{id}/alerts/{alert_id}", Respond, alerts::put_one)
         .get("/incidents/{id}/log_entries", Observe, log_entries::of_incident)
         .get("/log_entries", Observe, log_entries::list)
+        .computes()
         .get("/log_entries/{id}", Observe, log_entries::get)
         .get("/notifications", Observe, log_entries::notifications)
+        .computes()
         .get("/users/{id}/log_entries", Observe, log_entries::of_user)
+        .computes()
 }
 
 /// Maximum number of incidents or alerts in one request.

@@ -19,8 +19,6 @@ use crate::view::View;
 
 const WEEKS_DEFAULT: u64 = 4;
 const WEEKS_MAX: u64 = 26;
-/// How long one check may take.
-const TIME_MAX: Duration = Duration::from_secs(20);
 /// Limits of the answer: findings, and spans of each finding.
 const FINDINGS_MAX: usize = 2_000;
 const SPANS_MAX: usize = 100;
@@ -30,20 +28,15 @@ pub(crate) const PROBLEM: &str = "problem";
 pub(crate) const WARNING: &str = "warning";
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/check", Observe, check)
+    Routes::default().get("/check", Observe, check).computes()
 }
 
 async fn check(cx: RequestContext) -> Reply {
     let range = range(&cx)?;
     let state = &cx.state;
-    let clock = &cx.deps().clock;
-    let began = clock.monotonic();
     let mut rendered = Rendered::new(range);
     for id in schedules_in_use(state) {
         check_cost(state.schedules.get(&id).map_or(0, |schedule| schedule.cost(range)))?;
-        if clock.monotonic().saturating_sub(began) > TIME_MAX {
-            return Err(Error::invalid("weeks: the check takes too long: request fewer weeks"));
-        }
         rendered.render(state, id);
         // Let other requests proceed.
         tokio::task::yield_now().await;

@@ -49,7 +49,7 @@ impl OnCallCache {
 }
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get("/oncalls", Observe, list)
+    Routes::default().get("/oncalls", Observe, list).computes()
 }
 
 /// By policy, level and start. A user who is a direct target is always on call.

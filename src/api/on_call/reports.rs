@@ -35,8 +35,11 @@ const OPENED_BEFORE_MAX: Duration = Duration::from_secs(7 * DAY.as_secs());
 pub(crate) fn routes() -> Routes {
     Routes::default()
         .post("/reports/people", Observe, people)
+        .computes()
         .get("/reports/services", Observe, services)
+        .computes()
         .get("/reports/noise", Observe, noise)
+        .computes()
         .put("/incidents/{id}/rating", Respond, rate)
 }
 
@@ -56,7 +59,7 @@ async fn people(cx: RequestContext, Body(times): Body<WorkingTimes>) -> Reply {
     };
     let [start, end] = times.night.unwrap_or_else(|| ["22:00", "06:00"].map(str::to_owned)).map(time);
     let mut notes = Vec::new();
-    let holidays = holidays(&times.holidays, range, &mut notes)?;
+    let holidays = holidays(&times.holidays, range, &mut notes).await?;
     let mut people =
         People { zone, night: Night { start: start?, end: end? }, holidays, loads: BTreeMap::new() };
     let home = |user: UserId| {
@@ -132,18 +135,21 @@ async fn shifts(
     Ok(shifts)
 }
 
-fn holidays(given: &[String], range: Span, notes: &mut Vec<String>) -> Result<BTreeSet<Date>, Error> {
+async fn holidays(given: &[String], range: Span, notes: &mut Vec<String>) -> Result<BTreeSet<Date>, Error> {
     let (utc, mut days) = (Zone::utc(), BTreeSet::new());
     // Users' days begin before and after those of UTC.
     let range = Span { start: range.start.minus(2 * DAY), end: range.end.plus(2 * DAY) };
+    let mut work = ical_read::WORK;
     for text in given {
         if let Ok(date) = text.trim().parse() {
             days.insert(date);
             continue;
         }
-        let file = ical_read::read(text, &utc, range.start)
+        tokio::task::yield_now().await;
+        let file = ical_read::read_within(text, &utc, range.start, &mut work)
             .map_err(|error| Error::invalid(format!("holidays: {error}")))?;
         for span in file.spans(&utc).into_iter().filter_map(|span| clip(span, range)) {
+            tokio::task::yield_now().await;
             // By their noons, so that a file with local midnights gives the same days.
             let noons =
                 std::iter::successors(Some(span.start.plus(DAY / 2)), |at: &Timestamp| Some(at.plus(DAY)));

@@ -41,12 +41,16 @@ const NEXT_SHIFT_WITHIN: Duration = Duration::from_secs(180 * 24 * 60 * 60);
 pub(crate) fn routes() -> Routes {
     Routes::default()
         .get("/schedules", Observe, list)
+        .computes()
         .post("/schedules", Configure, create::<Schedule>)
         .post("/schedules/preview", Observe, preview)
+        .computes()
         .get("/schedules/{id}", Observe, get)
+        .computes()
         .put("/schedules/{id}", Configure, update::<Schedule>)
         .delete("/schedules/{id}", Configure, delete::<Schedule>)
         .get("/schedules/{id}/users", Observe, users)
+        .computes()
 }
 
 impl Resource for Schedule {
@@ -150,25 +154,37 @@ async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
     let how = rendering(&cx.query, &schedule)?;
     let mut shown = cx.view()?.schedule_rendered(&schedule, &how);
     let user = cx.query.parse_all::<UserId>("include_next_oncall_for_user", "the id of a user")?.pop();
-    shown.next_oncall_for_user =
-        user.map(|user| next_shift(&cx, &schedule, user, &how)).transpose()?.flatten();
+    if let Some(user) = user {
+        shown.next_oncall_for_user = next_shift(&cx, &schedule, user, &how).await?;
+    }
     reply::one(shown)
 }
 
 /// The user's current or next shift.
-fn next_shift(
+async fn next_shift(
     cx: &RequestContext,
     schedule: &Schedule,
     user: UserId,
     how: &RenderOptions,
 ) -> Result<Option<wire::Entry>, Error> {
     let now = cx.deps().clock.now();
-    let rota = cx.state.resolve_schedule(schedule);
-    let shifts = rota.shifts(Span { start: now, end: now.plus(NEXT_SHIFT_WITHIN) });
-    let first = shifts.iter().find(|shift| shift.on_call.user == user);
-    let whole = first.and_then(|shift| rota.shift(shift.span.start));
-    let view = cx.view()?;
-    Ok(whole.map(|shift| view.entry((shift.span.start, shift.span.end), user, &how.zone)))
+    for range in steps(Span { start: now, end: now.plus(NEXT_SHIFT_WITHIN) }) {
+        tokio::task::yield_now().await;
+        let rota = cx.state.resolve_schedule(schedule);
+        if let Some(first) = rota.shifts(range).iter().find(|shift| shift.on_call.user == user) {
+            let (whole, view) = (rota.shift(first.span.start), cx.view()?);
+            return Ok(whole.map(|shift| view.entry((shift.span.start, shift.span.end), user, &how.zone)));
+        }
+    }
+    Ok(None)
+}
+
+/// A range in parts, between which a search lets other requests compute.
+fn steps(range: Span) -> impl Iterator<Item = Span> {
+    let starts = std::iter::successors(Some(range.start), |start| Some(start.plus(RANGE_DEFAULT)));
+    starts
+        .take_while(move |start| *start < range.end)
+        .map(move |start| Span { start, end: start.plus(RANGE_DEFAULT).min(range.end) })
 }
 
 /// Renders a schedule that is not stored. With the id of an existing one, it previews a change.
@@ -187,11 +203,17 @@ async fn preview(cx: RequestContext, Body(One(new)): Body<One<ScheduleUpdate>>) 
 /// Who is on call between `since` and `until`, or now.
 async fn users(cx: RequestContext, Path(id): Path<String>) -> Reply {
     let schedule = cx.object::<Schedule>(&id)?;
-    let rota = cx.state.resolve_schedule(&schedule);
-    let serving: BTreeSet<UserId> = match range(&cx.query)? {
-        Some(range) => rota.shifts(range).iter().map(|shift| shift.on_call.user).collect(),
-        None => rota.on_call(cx.deps().clock.now()).map(|on_call| on_call.user).into_iter().collect(),
-    };
+    let rota = || cx.state.resolve_schedule(&schedule);
+    let mut serving = BTreeSet::new();
+    match range(&cx.query)? {
+        Some(range) => {
+            for step in steps(range) {
+                serving.extend(rota().shifts(step).iter().map(|shift| shift.on_call.user));
+                tokio::task::yield_now().await;
+            }
+        }
+        None => serving.extend(rota().on_call(cx.deps().clock.now()).map(|on_call| on_call.user)),
+    }
     let view = cx.view()?;
     let known = serving.iter().filter_map(|id| cx.state.users.get(id));
     reply::many(known.map(|user| view.user(user)).collect())

@@ -46,8 +46,15 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
             request.extensions_mut().insert(Arc::clone(&token));
             request.extensions_mut().insert(route);
             let is_marked = token.scope == Scope::Agent && foreign_text::may_be_in(request.uri().path());
-            let answer = redaction::redact_response(&api, &token, next.run(request).await).await;
-            if is_marked { foreign_text::mark_response(answer).await } else { answer }
+            let shared = Arc::clone(&api);
+            let work = async move {
+                let answer = redaction::redact_response(&shared, &token, next.run(request).await).await;
+                if is_marked { foreign_text::mark_response(answer).await } else { answer }
+            };
+            match route.budget {
+                Some(budget) => api.computing.run(budget, Box::pin(work)).await,
+                None => work.await,
+            }
         }
     };
     if let Some(usage) = usage {

@@ -16,6 +16,7 @@ use pd_domain::privacy::Viewer;
 use pd_domain::token::Token;
 
 use super::auth::{self, RateLimit};
+use super::computing::Computing;
 use super::error::Error;
 use super::links::Links;
 use super::query::Query;
@@ -35,6 +36,7 @@ pub(crate) struct Api {
     pub(crate) rate_limit: RateLimit,
     /// For invalid links in messages, by groups of client addresses.
     pub(crate) invalid_links: RateLimit<u64>,
+    pub(crate) computing: Computing,
     pub(crate) oncall_cache: OnCallCache,
     pub(crate) contact_limits: contact_checks::Limits,
 }

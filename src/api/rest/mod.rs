@@ -2,6 +2,7 @@
 
 pub(crate) mod auth;
 pub(crate) mod body;
+pub(crate) mod computing;
 pub(crate) mod context;
 pub(crate) mod error;
 pub(crate) mod fields;

@@ -26,7 +26,7 @@ use crate::routes::Routes;
 use crate::view::View;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().post("/event_rules/test", Observe, test)
+    Routes::default().post("/event_rules/test", Observe, test).computes()
 }
 
 async fn test(cx: RequestContext, Body(test): Body<wire::RouteTest>) -> Reply {

@@ -23,7 +23,7 @@ const ROWS_MAX: usize = 1_000;
 
 /// Not for observers: conditions could find out the keys in events, which answers hide from them.
 pub(crate) fn routes() -> Routes {
-    Routes::default().post("/event_rules/trial", Configure, trial)
+    Routes::default().post("/event_rules/trial", Configure, trial).computes()
 }
 
 /// With `service_ids[]` it is a rule of these services, else a global one.
@@ -50,6 +50,7 @@ async fn trial(cx: RequestContext, Body(One(rule)): Body<One<EventRule>>) -> Rep
                 continue;
             };
             tried += 1;
+            tokio::task::yield_now().await;
             let (count, effect) = match try_rule(&cx.state, scope, &rule, service, alert, &event.body) {
                 RuleResult::Applied(effects) if effects.is_empty() => (&mut matched, "matched".to_owned()),
                 RuleResult::Applied(effects) => (&mut matched, rule_text::effects(&cx.view()?, &effects)),

@@ -26,7 +26,7 @@ const TIME_MAX: Duration = Duration::from_secs(5);
 const PLAN_MAX: usize = 2_000;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().post("/simulate", Observe, simulate)
+    Routes::default().post("/simulate", Observe, simulate).computes()
 }
 
 async fn simulate(cx: RequestContext, Body(asked): Body<wire::Simulate>) -> Reply {

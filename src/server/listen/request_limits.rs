@@ -20,6 +20,9 @@ use crate::status::load::Load;
 const ALWAYS: &[&str] = &["/health", "/metrics", "/status"];
 /// Where users answer messages. To read the page behind a link is part of the acknowledgement.
 const ANSWERS: &[&str] = &["/a/", "/answers/"];
+/// Reads with a body. They may take long, and must not fill the places of acknowledgements.
+const POSTED_READS: &[&str] =
+    &["/event_rules/test", "/event_rules/trial", "/reports/people", "/schedules/preview", "/simulate"];
 
 struct Bounds {
     most: usize,
@@ -53,8 +56,8 @@ impl Drop for RequestSlot<'_> {
 }
 
 fn is_read(method: &Method, path: &str) -> bool {
-    matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS)
-        && !ANSWERS.iter().any(|start| path.starts_with(start))
+    let only_gets = matches!(*method, Method::GET | Method::HEAD | Method::OPTIONS);
+    POSTED_READS.contains(&path) || only_gets && !ANSWERS.iter().any(|start| path.starts_with(start))
 }
 
 async fn limit(State(bounds): State<Arc<Bounds>>, request: Request, next: Next) -> Response {
@@ -87,6 +90,8 @@ mod tests {
             (Method::POST, "/a/token", false),
             (Method::GET, "/answers/gateway", false),
             (Method::GET, "/addons", true),
+            (Method::POST, "/reports/people", true),
+            (Method::POST, "/schedules", false),
         ] {
             assert_eq!(is_read(&method, path), expected, "{method} {path}");
         }

@@ -43,7 +43,7 @@ async fn every_route_lets_those_in_whom_the_table_names() {
         let looks = create_user(&world, &format!("{name}-looks"), &name, Some("observer")).await.1;
         callers.push((looks, Access::Observe, format!("{name} who looks")));
     }
-    for Route { method, path: route, access, self_service: own } in table() {
+    for Route { method, path: route, access, self_service: own, .. } in table() {
         for (token, may, name) in &callers {
             let path = path_with_unknown_ids(route);
             let status = if route == "/stream" {
@@ -184,7 +184,7 @@ async fn a_token_makes_none_that_may_more() {
 fn access_table() -> String {
     let columns = [Access::Observe, Access::Respond, Access::Configure, Access::Administer];
     let mut paths: BTreeMap<&str, (Vec<Vec<&str>>, Vec<String>)> = BTreeMap::new();
-    for Route { method, path, access, self_service: own } in table() {
+    for Route { method, path, access, self_service: own, .. } in table() {
         let (methods, for_oneself) = paths.entry(path).or_insert_with(|| (vec![Vec::new(); 4], Vec::new()));
         methods[columns.iter().position(|it| *it == access).unwrap()].push(method);
         if let Some(SelfService::OwnPath(what) | SelfService::CheckedByHandler(what)) = own {

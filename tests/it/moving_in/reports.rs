@@ -35,6 +35,21 @@ fn hours_are_paid_by_month_and_kind() {
 }
 
 #[test]
+fn holiday_files_share_one_budget() {
+    let rig = start();
+    // Counting its days from the year 1 takes a third of the budget.
+    let file = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART;VALUE=DATE:00010101\nRRULE:FREQ=DAILY;COUNT=999999\nEND:VEVENT\nEND:VCALENDAR";
+    let report = |files: usize| {
+        let body = json!({"holidays": vec![file; files]}).to_string();
+        rig.request("POST", "/reports/people", Some(body.as_bytes())).unwrap()
+    };
+    assert_eq!(report(1).status, 200);
+    let refusal = report(2_500);
+    assert_eq!(refusal.status, 400);
+    has(&refusal.to_string(), &["holidays", "recurs too often"]);
+}
+
+#[test]
 fn noise_and_trials_count_archived_incidents_too() {
     let rig = start_with("[retention]\nincidents = \"1s\"");
     let phone = Server::start();

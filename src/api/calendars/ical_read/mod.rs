@@ -26,8 +26,8 @@ use self::zones::Zones;
 const DAY: Duration = Duration::from_secs(86_400);
 /// How far ahead recurring events are read. Calendars are imported again long before that.
 const AHEAD: Duration = Duration::from_secs(2 * 365 * 86_400);
-/// How many days may be examined for all rules of a file: some thousand weekly events.
-const WORK: WorkBudget = WorkBudget(2_000_000);
+/// How many days may be examined for all rules in the files of a request: some thousand weekly events.
+pub(crate) const WORK: WorkBudget = WorkBudget(2_000_000);
 /// Absences of all events; the number that is stored has its own limit.
 const OFFS_MAX: usize = 50_000;
 /// Maximum number of skipped events that are named.
@@ -68,11 +68,21 @@ impl FileAbsences {
 /// # Errors
 /// Why nothing in it can be understood, as text.
 pub(crate) fn read(text: &str, home: &Zone, now: Timestamp) -> Result<FileAbsences, String> {
-    let text = lines::unfolded(text);
     let mut work = WORK;
+    read_within(text, home, now, &mut work)
+}
+
+/// The same for one of several files, which share a budget.
+pub(crate) fn read_within(
+    text: &str,
+    home: &Zone,
+    now: Timestamp,
+    work: &mut WorkBudget,
+) -> Result<FileAbsences, String> {
+    let text = lines::unfolded(text);
     let mut zones = Zones::default();
     for zone in Components::of(&text).filter(|it| it.is("VTIMEZONE")) {
-        zones.add(&zone, now, &mut work);
+        zones.add(&zone, now, work);
     }
     let around = file_context(&text, &zones, home, now);
     let mut found = FileAbsences::default();
@@ -89,7 +99,7 @@ pub(crate) fn read(text: &str, home: &Zone, now: Timestamp) -> Result<FileAbsenc
         let default = zones.find(event.calendar.number, event.calendar.zone);
         let names = ZoneNames { zones: &zones, calendar: event.calendar.number, default: default.as_ref() };
         let read = if found.times_off.len() < OFFS_MAX {
-            event::read(&event, names, &around, &mut work)
+            event::read(&event, names, &around, work)
         } else {
             Err(SkipReason::Unreadable(format!("comes after {OFFS_MAX} others, and no more are read")))
         };

@@ -14,7 +14,7 @@ const TIMES_MAX: usize = 24;
 
 /// How many days may still be examined.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct WorkBudget(pub(super) u32);
+pub(crate) struct WorkBudget(pub(super) u32);
 
 impl WorkBudget {
     fn spend(&mut self) -> Result<(), String> {
