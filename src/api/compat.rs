@@ -16,25 +16,30 @@ use crate::rest::fields::contains;
 use crate::rest::reply;
 
 /// PagerDuty's names of what this installation can do.
-const ABILITIES: [&str; 5] = ["manage_api_keys", "manage_schedules", "read_only_users", "teams", "urgencies"];
-
-/// PagerDuty's other abilities, which are answered with 402 rather than 404.
-const MISSING_ABILITIES: [&str; 10] = [
-    "advanced_reports",
+const ABILITIES: [&str; 9] = [
     "coordinated_responding",
     "event_rules",
+    "manage_api_keys",
+    "manage_schedules",
+    "read_only_users",
+    "service_support_hours",
+    "teams",
+    "time_based_alert_grouping",
+    "urgencies",
+];
+
+/// PagerDuty's other abilities, which are answered with 402 rather than 404.
+const MISSING_ABILITIES: [&str; 6] = [
+    "advanced_reports",
     "invisible_teams",
     "preview_intelligent_alert_grouping",
     "response_operations",
-    "service_support_hours",
     "sso",
     "team_responders",
-    "time_based_alert_grouping",
 ];
 
 /// What `pd` does not have and clients ask for in passing, with the name of each list.
-const EMPTY_LISTS: [(&str, &str); 21] = [
-    ("/alert_grouping_settings", "alert_grouping_settings"),
+const EMPTY_LISTS: [(&str, &str); 19] = [
     ("/addons", "addons"),
     ("/business_services", "business_services"),
     ("/escalation_policies/{id}/tags", "tags"),
@@ -47,7 +52,6 @@ const EMPTY_LISTS: [(&str, &str); 21] = [
     ("/response_plays", "response_plays"),
     ("/rulesets", "rulesets"),
     ("/service_dependencies/technical_services/{id}", "relationships"),
-    ("/services/{id}/rules", "rules"),
     ("/status_pages", "status_pages"),
     ("/tags", "tags"),
     ("/teams/{id}/tags", "tags"),

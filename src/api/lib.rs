@@ -50,8 +50,8 @@ pub use crate::rest::error::Error;
 pub use crate::rest::paths::normalize_paths;
 use crate::server::{drills, format, mail_relays, status};
 use crate::services::{
-    change_events, enqueue, event_rules, forwards, heartbeats, integrations, maintenance_windows,
-    route_trial, rule_trial, senders, simulate, webhooks,
+    change_events, enqueue, event_rules, forwards, grouping_settings, heartbeats, integrations,
+    maintenance_windows, pagerduty_rules, route_trial, rule_trial, senders, simulate, webhooks,
 };
 
 /// Where calendar programs read a feed; the name of the file is the secret.
@@ -109,6 +109,7 @@ fn routes_with_token() -> Routes {
         feeds::routes(),
         format::routes(),
         forwards::routes(),
+        grouping_settings::routes(),
         heartbeats::routes(),
         incident_page::routes(),
         incidents::routes(),
@@ -119,6 +120,7 @@ fn routes_with_token() -> Routes {
         notification_rules::routes(),
         oncalls::routes(),
         overrides::routes(),
+        pagerduty_rules::routes(),
         policies::routes(),
         reports::routes(),
         route_trial::routes(),

@@ -28,6 +28,15 @@ const INTENDED_CHANGES: [(&str, &str, &str); 3] = [
     ),
 ];
 
+/// Corrections since the latest release: abilities were denied, and entries that are no notes had the type of notes.
+fn is_corrected(object: &serde_json::Map<String, Value>, key: &str, new: &Value) -> bool {
+    match (key, &object[key]) {
+        ("abilities", Value::Array(old)) => old.iter().all(|it| new[key].as_array().unwrap().contains(it)),
+        ("type", old) => old == "annotate_log_entry" && object["channel"]["type"] != "note",
+        _ => false,
+    }
+}
+
 /// How long the server may take for background work.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -247,8 +256,8 @@ fn fetch_all(rig: &Rig, of: &Release) -> BTreeMap<String, Value> {
 /// Records where a value is missing or different. New keys are allowed.
 fn compare(place: &str, old: &Value, new: &Value, into: &mut Vec<(String, String)>) {
     match (old, new) {
-        (Value::Object(old), Value::Object(new)) => {
-            for (key, value) in old {
+        (Value::Object(old), Value::Object(_)) => {
+            for (key, value) in old.iter().filter(|(key, _)| !is_corrected(old, key, new)) {
                 let place = if place.is_empty() { key.clone() } else { format!("{place}.{key}") };
                 compare(&place, value, new.get(key).unwrap_or(&json!("nothing any more")), into);
             }

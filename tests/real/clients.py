@@ -55,7 +55,8 @@ def python_pagerduty(rig):
     )
     at = f"/incidents/{first['id']}"
     call("add a note", lambda: api.rpost(f"{at}/notes", json={"content": "looking"}))
-    call("iter_incident_notes", lambda: list(api.iter_incident_notes(first["id"])), lambda it: it[0]["note"] == "looking")
+    call("change a title", lambda: api.rput(at, json={"title": "c"}))
+    call("iter_incident_notes", lambda: [it["note"] for it in api.iter_incident_notes(first["id"])], lambda it: it == ["looking"])
     call("acknowledge several", lambda: api.rput("incidents", json=[first | {"status": "acknowledged"}]))
     call("snooze", lambda: api.rpost(f"{at}/snooze", json={"duration": 600}))
     call("merge", lambda: api.rput(f"{at}/merge", json=[reference("incident", second["id"])]))

@@ -11,8 +11,9 @@ use serde_json::{Value, json};
 use super::error::Error;
 
 /// Collections that hold configuration only.
-const OWN_PATHS: [&str; 10] = [
+const OWN_PATHS: [&str; 11] = [
     "abilities",
+    "alert_grouping_settings",
     "escalation_policies",
     "maintenance_windows",
     "oncalls",

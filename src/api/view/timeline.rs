@@ -110,7 +110,7 @@ impl View<'_> {
     }
 }
 
-/// PagerDuty's type of an entry. Kinds that PagerDuty does not have are annotations whose channel is not `note`.
+/// PagerDuty's type of an entry. Kinds that it does not have get types of their own: clients take every annotation for a note.
 fn kind(what: &LogEntryKind) -> &'static str {
     match what {
         LogEntryKind::Triggered { .. }
@@ -130,30 +130,29 @@ fn kind(what: &LogEntryKind) -> &'static str {
         | LogEntryKind::NotificationsCancelled { .. }
         | LogEntryKind::Reminded { .. } => "notify_log_entry",
         LogEntryKind::UrgencyChanged { .. } => "urgency_change_log_entry",
-        LogEntryKind::AlertResolved { .. }
-        | LogEntryKind::NobodyReached { .. }
-        | LogEntryKind::Annotated { .. }
-        | LogEntryKind::TitleChanged { .. }
-        | LogEntryKind::PriorityChanged { .. }
-        | LogEntryKind::PolicyChanged { .. }
-        | LogEntryKind::NoteDeleted { .. }
-        | LogEntryKind::Linked { .. }
-        | LogEntryKind::LinkRemoved { .. }
-        | LogEntryKind::PrecededByChange { .. }
-        | LogEntryKind::Rated { .. }
-        | LogEntryKind::StatusUpdated { .. }
-        | LogEntryKind::SubscribersChanged { .. }
-        | LogEntryKind::RespondersRequested { .. }
-        | LogEntryKind::ResponderReplied { .. }
-        | LogEntryKind::MergedFrom { .. }
-        | LogEntryKind::MergeTakenBack { .. }
-        | LogEntryKind::Undone { .. }
-        | LogEntryKind::RuleApplied { .. }
-        | LogEntryKind::Held { .. }
-        | LogEntryKind::Released { .. }
-        | LogEntryKind::Answered { .. }
-        | LogEntryKind::Informed { .. }
-        | LogEntryKind::Omitted { .. } => "annotate_log_entry",
+        LogEntryKind::Annotated { .. } => "annotate_log_entry",
+        LogEntryKind::PriorityChanged { .. } => "priority_change_log_entry",
+        LogEntryKind::RespondersRequested { .. } => "responder_request_log_entry",
+        LogEntryKind::StatusUpdated { .. } => "status_update_log_entry",
+        LogEntryKind::TitleChanged { .. } | LogEntryKind::PolicyChanged { .. } => {
+            "field_value_change_log_entry"
+        }
+        LogEntryKind::AlertResolved { .. } => "alert_resolve_log_entry",
+        LogEntryKind::NobodyReached { .. } => "nobody_reached_log_entry",
+        LogEntryKind::NoteDeleted { .. } => "note_delete_log_entry",
+        LogEntryKind::Linked { .. } | LogEntryKind::LinkRemoved { .. } => "links_change_log_entry",
+        LogEntryKind::PrecededByChange { .. } => "change_event_log_entry",
+        LogEntryKind::Rated { .. } => "rating_log_entry",
+        LogEntryKind::SubscribersChanged { .. } => "subscribers_change_log_entry",
+        LogEntryKind::ResponderReplied { .. } => "responder_reply_log_entry",
+        LogEntryKind::MergedFrom { .. } => "merge_log_entry",
+        LogEntryKind::MergeTakenBack { .. } | LogEntryKind::Undone { .. } => "undo_log_entry",
+        LogEntryKind::RuleApplied { .. } => "event_rule_action_log_entry",
+        LogEntryKind::Held { .. } => "hold_log_entry",
+        LogEntryKind::Released { .. } => "release_log_entry",
+        LogEntryKind::Answered { .. } => "answer_log_entry",
+        LogEntryKind::Informed { .. } => "inform_log_entry",
+        LogEntryKind::Omitted { .. } => "omission_log_entry",
     }
 }
 

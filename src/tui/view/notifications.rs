@@ -29,7 +29,8 @@ pub(crate) fn is_about(line: &LogLine) -> bool {
 }
 
 fn reached_nobody(line: &LogLine) -> bool {
-    line.kind == "exhaust_escalation_path"
+    matches!(line.kind.as_str(), "exhaust_escalation_path" | "nobody_reached")
+        // From a server of an earlier release.
         || line.kind == "annotate" && line.note.is_none() && line.summary.contains("reached nobody")
 }
 

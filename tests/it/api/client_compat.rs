@@ -177,3 +177,63 @@ async fn links_follow_the_configuration() {
         assert_eq!(body["user"]["html_url"], format!("https://sub.pagerduty.com/users/{user}"));
     }
 }
+
+#[tokio::test]
+async fn only_notes_are_annotations() {
+    let world = fixture_with_objects(Settings::default()).await;
+    let priority = json!({"id": world.first_id("priorities").await, "type": "priority_reference"});
+    let change = json!({"incident": {"title": "other", "priority": priority}});
+    world.call("PUT", "/incidents/1", Some(change)).await.expect(200);
+    world.call("POST", "/incidents/1/status_updates", Some(json!({"message": "soon"}))).await.expect(200);
+    world.send_event(EventAction::Resolve, "db");
+    for path in ["/log_entries", "/incidents/1/log_entries"] {
+        let entries = world.get(path).await["log_entries"].take();
+        let notes = |kind: &str| -> Value {
+            let all = entries.as_array().unwrap().iter();
+            all.filter(|entry| entry["type"] == kind).map(|entry| entry["note"].clone()).collect()
+        };
+        assert_eq!(notes("annotate_log_entry"), json!(["x"]), "{entries}");
+        assert_eq!(notes("status_update_log_entry"), json!(["soon"]));
+    }
+}
+
+#[tokio::test]
+async fn what_the_installation_has_is_not_denied() {
+    let world = Fixture::new();
+    for ability in
+        ["coordinated_responding", "event_rules", "service_support_hours", "time_based_alert_grouping"]
+    {
+        world.call("GET", &format!("/abilities/{ability}"), None).await.expect(204);
+    }
+    let rule = json!({"name": "lab", "when": "source == 'lab'", "pause": "5m", "severity": "info"});
+    let services = json!([
+        {"name": "a", "escalation_policy": "default", "grouping": {"within": "10m"}, "event_rules": [rule]},
+        {"name": "b", "escalation_policy": "default", "grouping": {"fields": ["source"], "within": "1h"}},
+    ]);
+    world
+        .call("POST", "/configuration", Some(json!({"configuration": {"services": services}})))
+        .await
+        .expect(200);
+
+    let first = world.get("/alert_grouping_settings?limit=1").await;
+    let last = world
+        .get(&format!("/alert_grouping_settings?limit=1&after={}", first["after"].as_str().unwrap()))
+        .await;
+    assert_eq!(last["after"], Value::Null);
+    let mut settings = [first, last].map(|mut page| page["alert_grouping_settings"][0].take());
+    settings.sort_by_key(|setting| setting["name"].to_string());
+    let [by_time, by_fields] = settings;
+    assert_eq!((&by_time["type"], &by_time["config"]), (&json!("time"), &json!({"timeout": 600})));
+    assert_eq!(by_fields["config"], json!({"aggregate": "all", "fields": ["source"], "time_window": 3600}));
+    let id = by_time["services"][0]["id"].as_str().unwrap();
+    let of_service = world.get(&format!("/alert_grouping_settings?service_ids[]={id}")).await;
+    assert_eq!(of_service["alert_grouping_settings"], json!([by_time]));
+    assert_eq!(world.get(&format!("/alert_grouping_settings/{id}")).await["alert_grouping_setting"], by_time);
+
+    let rule = world.get(&format!("/services/{id}/rules")).await["rules"][0].take();
+    let equals = json!({"operator": "equals", "parameters": {"path": "source", "value": "lab"}});
+    assert_eq!(rule["conditions"], json!({"operator": "and", "subconditions": [equals]}));
+    assert_eq!(rule["actions"]["suspend"]["value"], 300);
+    assert_eq!(rule["actions"]["severity"]["value"], "info");
+    world.call("GET", "/services/PABCDEF/rules", None).await.error(404);
+}

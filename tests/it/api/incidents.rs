@@ -149,7 +149,7 @@ async fn the_timeline_says_why() {
         .collect();
     insta::assert_snapshot!(lines.join("\n"), @r#"
     2026-01-01T00:02:00Z resolve_log_entry: Resolved by the integration Events API V2, because its last open alert was resolved
-    2026-01-01T00:02:00Z annotate_log_entry: Alert resolved by the integration Events API V2: db is down
+    2026-01-01T00:02:00Z alert_resolve_log_entry: Alert resolved by the integration Events API V2: db is down
     2026-01-01T00:02:00Z acknowledge_log_entry: Acknowledged by eve
     2026-01-01T00:02:00Z annotate_log_entry: Note by eve: looking
     2026-01-01T00:01:00Z trigger_log_entry: Triggered 2 more times between 2026-01-01T00:01:00Z and 2026-01-01T00:02:00Z

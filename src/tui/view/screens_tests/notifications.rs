@@ -36,7 +36,7 @@ pub(super) fn fill(model: &mut Model) {
     });
     tell(model, line(5, 5, "notify", 8, &not_sent));
     let nobody = json!({"summary": "Level 1 reached nobody: nobody is on call there"});
-    tell(model, line(6, 6, "annotate", 9, &nobody));
+    tell(model, line(6, 6, "nobody_reached", 9, &nobody));
     tell(model, line(7, 7, "annotate", 9, &json!({"summary": "Note", "note": "reached nobody"})));
 }
 

@@ -1,0 +1,131 @@
+//! `GET /services/{id}/rules`: the event rules of a service in PagerDuty's form, with what it cannot say beside it.
+
+use axum::extract::Path;
+use http::StatusCode;
+use pd_domain::access::Access::Observe;
+use pd_domain::rule::{Rule, RuleScope};
+use pd_domain::service::Service;
+use serde_json::{Value, json};
+
+use crate::rest::context::RequestContext;
+use crate::rest::error::Reply;
+use crate::rest::reply;
+use crate::routes::Routes;
+
+/// Fields that have the same names in both.
+const PATHS: [&str; 8] =
+    ["class", "component", "custom_details", "dedup_key", "group", "severity", "source", "summary"];
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/services/{id}/rules", Observe, list)
+}
+
+async fn list(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let rules = cx.state.rules.get(&RuleScope::Service(cx.object::<Service>(&id)?.id));
+    let (rules, page) = cx.query.page()?.take_page(rules.into_iter().flat_map(|all| all.iter()).enumerate());
+    let mut body = json!(page);
+    body["rules"] = rules.into_iter().map(|(position, rule)| shown(position, rule)).collect();
+    Ok(reply::json(StatusCode::OK, &body))
+}
+
+fn shown(position: usize, rule: &Rule) -> Value {
+    let (actions, wrapped) = (&rule.actions, |value: Value| json!({ "value": value }));
+    let extractions: Vec<_> = actions
+        .set
+        .iter()
+        .map(|(field, template)| json!({"target": field.as_str(), "template": template.source()}))
+        .collect();
+    json!({
+        "id": rule.name,
+        "position": position,
+        "disabled": rule.disabled || rule.shadow,
+        "conditions": rule.condition.as_ref().map(|condition| conditions(condition.source())),
+        "actions": {
+            "suppress": wrapped(json!(actions.suppress || actions.drop)),
+            "suspend": actions.pause.map(|pause| wrapped(json!(pause.as_secs()))),
+            "severity": actions.severity.map(|severity| wrapped(json!(severity))),
+            "priority": actions.priority.map(|priority| wrapped(json!(priority.to_string()))),
+            "annotate": actions.note.as_ref().map(|note| wrapped(json!(note.source()))),
+            "extractions": extractions,
+            "drop": actions.drop,
+        },
+        "stop": rule.stop,
+    })
+}
+
+/// What is no chain of simple comparisons has the operator `expression`: without conditions it would seem to apply always.
+fn conditions(source: &str) -> Value {
+    let words = words(source);
+    let chain = |operator: &'static str| {
+        let parts: Option<Vec<_>> = words.split(|word| *word == operator).map(comparison).collect();
+        Some((operator, parts?))
+    };
+    let whole = || ("and", vec![subcondition("expression", "", source)]);
+    let (operator, subconditions) = chain("and").or_else(|| chain("or")).unwrap_or_else(whole);
+    json!({"operator": operator, "subconditions": subconditions})
+}
+
+/// Splits at spaces outside quotes.
+fn words(source: &str) -> Vec<&str> {
+    let mut is_quoted = false;
+    let ends_word = |c: char| {
+        is_quoted ^= c == '\'';
+        c.is_whitespace() && !is_quoted
+    };
+    source.split(ends_word).filter(|word| !word.is_empty()).collect()
+}
+
+fn comparison(words: &[&str]) -> Option<Value> {
+    let (operator, path, quoted) = match *words {
+        [path, "==", quoted] => ("equals", path, quoted),
+        [path, "!=", quoted] => ("nequals", path, quoted),
+        [quoted, "in", path] => ("contains", path, quoted),
+        [quoted, "not", "in", path] => ("ncontains", path, quoted),
+        [path, "is", "defined"] => ("exists", path, "''"),
+        [path, "is", "undefined"] | [path, "is", "not", "defined"] => ("nexists", path, "''"),
+        _ => return None,
+    };
+    let text = quoted.strip_prefix('\'')?.strip_suffix('\'').filter(|text| !text.contains(['\'', '\\']))?;
+    let is_path = PATHS.contains(&path.split('.').next()?)
+        && path.chars().all(|c| c.is_alphanumeric() || "._".contains(c));
+    is_path.then(|| subcondition(operator, path, text))
+}
+
+fn subcondition(operator: &str, path: &str, value: &str) -> Value {
+    json!({"operator": operator, "parameters": {"path": path, "value": value}})
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn simple_conditions_are_translated_and_others_stay_whole() {
+        for (source, operator, parts) in [
+            ("source == 'a or b'", "and", vec![("equals", "source", "a or b")]),
+            (
+                "'x' not in summary and custom_details.env is defined",
+                "and",
+                vec![("ncontains", "summary", "x"), ("exists", "custom_details.env", "")],
+            ),
+            (
+                "class != 'a' or 'b' in group",
+                "or",
+                vec![("nequals", "class", "a"), ("contains", "group", "b")],
+            ),
+        ] {
+            let parts: Vec<_> =
+                parts.into_iter().map(|(how, path, value)| subcondition(how, path, value)).collect();
+            assert_eq!(conditions(source), json!({"operator": operator, "subconditions": parts}));
+        }
+        for source in [
+            "class == 'a' and group == 'b' or source == 'c'",
+            "'x' in summary|lower",
+            "source == 'a'~'b'",
+            "not class == 'a'",
+            "client == 'a'",
+        ] {
+            assert_eq!(conditions(source)["subconditions"], json!([subcondition("expression", "", source)]));
+        }
+    }
+}
