@@ -44,13 +44,14 @@ use crate::on_call::{
 };
 pub use crate::rest::auth::sha256_hex;
 use crate::rest::auth::{self, RateLimit};
+use crate::rest::computing::Computing;
 use crate::rest::context::Api;
 pub use crate::rest::error::Error;
 pub use crate::rest::paths::normalize_paths;
 use crate::server::{drills, format, mail_relays, status};
 use crate::services::{
-    change_events, enqueue, event_rules, forwards, heartbeats, integrations, maintenance_windows,
-    route_trial, rule_trial, senders, simulate, webhooks,
+    change_events, enqueue, event_rules, forwards, grouping_settings, heartbeats, integrations,
+    maintenance_windows, pagerduty_rules, route_trial, rule_trial, senders, simulate, webhooks,
 };
 
 /// Where calendar programs read a feed; the name of the file is the secret.
@@ -65,6 +66,7 @@ pub fn router(deps: Deps) -> Router {
     let routes = routes_with_token();
     let oncall_cache = oncalls::OnCallCache::default();
     let api = Api {
+        computing: Computing::new(Arc::clone(&deps.clock)),
         deps,
         routes: routes.table,
         rate_limit: limit,
@@ -107,6 +109,7 @@ fn routes_with_token() -> Routes {
         feeds::routes(),
         format::routes(),
         forwards::routes(),
+        grouping_settings::routes(),
         heartbeats::routes(),
         incident_page::routes(),
         incidents::routes(),
@@ -117,6 +120,7 @@ fn routes_with_token() -> Routes {
         notification_rules::routes(),
         oncalls::routes(),
         overrides::routes(),
+        pagerduty_rules::routes(),
         policies::routes(),
         reports::routes(),
         route_trial::routes(),
