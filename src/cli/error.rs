@@ -102,6 +102,11 @@ impl CliError {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::NotFound }
     }
 
+    /// A key other than the server's token was refused.
+    pub(super) fn auth(message: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Auth }
+    }
+
     /// Something else must be done first.
     pub(super) fn refused(message: impl Into<String>, hint: impl Into<String>) -> Self {
         Self { message: message.into(), hint: Some(hint.into()), exit: Exit::Failed }

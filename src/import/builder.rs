@@ -6,19 +6,22 @@ use pd_base::address;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_wire::configuration::{
-    Configuration, ContactMethod, Level, NotificationRule, Policy, Rule, Schedule, Service, Target, Team,
-    User,
+    Configuration, ContactMethod, Level, NotificationRule, Policy, Schedule, Service, Target, Team, User,
 };
 
 use super::layers::{DAY, Part, length};
-use crate::json::literal;
+use crate::field::Field;
+use crate::proof::PROVED_FOR;
+pub(crate) use crate::routes::Route;
+use crate::routing::PastAlert;
 use crate::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount};
 
 /// Leaves room for a number in the shortest limit of names.
 const NAME_CHARS_MAX: usize = 90;
 pub(crate) const TARGETS_MAX: usize = 10;
 const LEVELS_MAX: usize = 20;
-const RULES_MAX: usize = 200;
+/// So many objects are named for a field that was not read.
+const UNREAD_NAMES_MAX: usize = 10;
 /// The wait of a last level that has none, in seconds.
 const LAST_WAIT: u64 = 30 * 60;
 
@@ -30,11 +33,16 @@ pub(crate) struct Builder {
     teams: BTreeMap<String, String>,
     schedules: BTreeMap<String, SourceSchedule>,
     pub(crate) overrides: Vec<ImportedOverride>,
+    /// The shifts of all schedules were read until then, at least.
+    pub(crate) shifts_until: Timestamp,
+    pub(crate) alerts: Vec<PastAlert>,
     names: BTreeSet<(Kind, String)>,
     /// In the order in which they came up.
     notes: Vec<String>,
     /// By reason: a large account has the same one for thousands of users.
     skipped: BTreeMap<String, BTreeSet<String>>,
+    /// Names, by the kind of their objects and the path of the field.
+    unread: BTreeMap<(&'static str, String), BTreeSet<String>>,
     /// For services that page nobody, once there is one.
     spare: Option<Service>,
 }
@@ -54,28 +62,44 @@ pub(crate) struct Notification {
     pub(crate) address: String,
 }
 
-/// A route of the source. Its service has no name yet; `None`: it pages nobody.
-pub(crate) struct Route {
-    pub(crate) name: String,
-    /// The error is what conditions here cannot express.
-    pub(crate) condition: Result<String, &'static str>,
-    pub(crate) to: Option<Service>,
-}
-
 impl Builder {
     pub(crate) fn new(now: Timestamp) -> Self {
-        let (file, emails, teams, schedules, overrides, names, notes, skipped) = Default::default();
-        Self { now, file, emails, teams, schedules, overrides, names, notes, skipped, spare: None }
+        let (file, emails, teams, schedules, overrides, alerts) = Default::default();
+        let (names, notes, skipped, unread, spare) = Default::default();
+        let shifts_until = now.plus(PROVED_FOR);
+        Self {
+            now,
+            file,
+            emails,
+            teams,
+            schedules,
+            overrides,
+            shifts_until,
+            alerts,
+            names,
+            notes,
+            skipped,
+            unread,
+            spare,
+        }
     }
 
     pub(crate) fn finish(self) -> TranslatedAccount {
         let skipped =
             self.skipped.into_iter().map(|(why, what)| format!("{why}: {}", Vec::from_iter(what).join(", ")));
+        let unread = self.unread.into_iter().map(|((kind, path), names)| {
+            let more = names.len().saturating_sub(UNREAD_NAMES_MAX);
+            let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+            let names = Vec::from_iter(names.into_iter().take(UNREAD_NAMES_MAX)).join(", ");
+            format!("{kind} with `{path}`, which the import does not understand: {names}{more}")
+        });
         TranslatedAccount {
             configuration: self.file,
             overrides: self.overrides,
-            skipped: self.notes.into_iter().chain(skipped).collect(),
+            skipped: self.notes.into_iter().chain(skipped).chain(unread).collect(),
             schedules: self.schedules.into_values().collect(),
+            shifts_until: self.shifts_until,
+            alerts: self.alerts,
         }
     }
 
@@ -87,6 +111,13 @@ impl Builder {
     /// Adds a name to the line that lists all which are not carried over for this reason.
     pub(crate) fn skip(&mut self, name: &str, why: &str) {
         self.skipped.entry(why.to_owned()).or_default().insert(format!("`{name}`"));
+    }
+
+    /// Lists what was not read of an object, with one line for each field. `kind` is a plural: `users`.
+    pub(crate) fn list_unread(&mut self, kind: &'static str, name: &str, object: &Field) {
+        for path in object.unread() {
+            self.unread.entry((kind, path)).or_default().insert(format!("`{name}`"));
+        }
     }
 
     /// A free name, from a source that allows empty and long ones.
@@ -219,12 +250,8 @@ impl Builder {
 
     /// Adds one of the schedules that a schedule of the source becomes. `head` has a free name.
     pub(crate) fn schedule_part(&mut self, head: Schedule, part: Part) {
-        self.overrides.extend(part.overrides.into_iter().map(|shift| ImportedOverride {
-            schedule: head.name.clone(),
-            user: shift.user,
-            start: shift.start.to_iso(),
-            end: shift.end.to_iso(),
-        }));
+        self.overrides
+            .extend(part.overrides.into_iter().map(|shift| ImportedOverride::new(&head.name, shift)));
         self.file.schedules.get_or_insert_default().push(Schedule { layers: part.layers, ..head });
     }
 
@@ -325,73 +352,5 @@ impl Builder {
             );
         }
         self.spare.clone().unwrap_or_default()
-    }
-
-    /// Adds a service with its routes, of which the first that fits wins. Returns its index.
-    ///
-    /// After a route that is left out nothing is suppressed: that would silence the alerts which it paged for.
-    pub(crate) fn service(&mut self, name: &str, default: Option<Service>, routes: Vec<Route>) -> usize {
-        let (name, mut is_whole) = (self.unique_name(Kind::Service, name), true);
-        for route in routes {
-            let title = format!("{name} / {}", route.name);
-            let condition = match route.condition {
-                Ok(_) if self.file.event_rules.as_ref().is_some_and(|all| all.len() >= RULES_MAX) => {
-                    Err("no room among the global event rules")
-                }
-                Ok(_) if route.to.is_none() && !is_whole => Err("silence after a route that is left out"),
-                other => other,
-            };
-            let condition = match condition {
-                Ok(condition) => condition,
-                Err(why) => {
-                    self.skip(
-                        &title,
-                        &format!(
-                            "routes with {why}; their alerts take the next route, or page an administrator"
-                        ),
-                    );
-                    is_whole = false;
-                    continue;
-                }
-            };
-            let route = route.to.map(|to| {
-                let name = self.unique_name(Kind::Service, &title);
-                self.file.services.get_or_insert_default().push(Service { name: name.clone(), ..to });
-                name
-            });
-            let when = Some(format!("service == {} and ({condition})", literal(&name)));
-            let rule = Rule {
-                name: self.unique_name(Kind::EventRule, &title),
-                when,
-                stop: true,
-                suppress: route.is_none(),
-                route,
-                ..Rule::default()
-            };
-            self.file.event_rules.get_or_insert_default().push(rule);
-        }
-        let event_rules = (default.is_none() && is_whole)
-            .then(|| vec![Rule { name: "pages nobody".to_owned(), suppress: true, ..Rule::default() }]);
-        let service = Service { name, event_rules, ..default.unwrap_or_else(|| self.spare()) };
-        let services = self.file.services.get_or_insert_default();
-        services.push(service);
-        services.len() - 1
-    }
-
-    pub(crate) fn service_at(&mut self, index: usize) -> &mut Service {
-        &mut self.file.services.get_or_insert_default()[index]
-    }
-
-    /// The service, and those to which its routes lead.
-    pub(crate) fn with_routed(&mut self, index: usize) -> Vec<String> {
-        let name = self.service_at(index).name.clone();
-        let start = format!("service == {} and", literal(&name));
-        let rules = self
-            .file
-            .event_rules
-            .iter()
-            .flatten()
-            .filter(|it| it.when.as_ref().is_some_and(|it| it.starts_with(&start)));
-        rules.filter_map(|it| it.route.clone()).chain([name]).collect()
     }
 }

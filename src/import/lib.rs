@@ -1,15 +1,20 @@
 //! Reads an account of PagerDuty, Opsgenie or Grafana OnCall, and translates it into a configuration for `pd apply`.
-//! All sources use one builder; `proof` compares who is on call, and `terraform` writes the result for Terraform.
+//! All sources use one builder; `field` records what they read. `proof` compares who is on call and `routing` whom
+//! alerts reach, both in a `rehearsal`; `terraform` writes the result for Terraform.
 //!
 //! It knows no server's state, changes nothing, and prints nothing.
 
 pub(crate) mod builder;
+mod field;
 pub mod grafana_oncall;
 mod json;
 pub mod layers;
 pub mod opsgenie;
 pub mod pagerduty;
 pub mod proof;
+pub mod rehearsal;
+mod routes;
+pub mod routing;
 pub mod terraform;
 
 use pd_base::time::Timestamp;
@@ -24,6 +29,9 @@ pub struct TranslatedAccount {
     /// What is not imported, and why, in sentences.
     pub skipped: Vec<String>,
     pub schedules: Vec<SourceSchedule>,
+    /// The shifts of all `schedules` were read until then, at least.
+    pub shifts_until: Timestamp,
+    pub alerts: Vec<routing::PastAlert>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -35,6 +43,17 @@ pub struct ImportedOverride {
     pub start: String,
     /// ISO 8601.
     pub end: String,
+}
+
+impl ImportedOverride {
+    pub(crate) fn new(schedule: &str, shift: Shift) -> Self {
+        Self {
+            schedule: schedule.to_owned(),
+            user: shift.user,
+            start: shift.start.to_iso(),
+            end: shift.end.to_iso(),
+        }
+    }
 }
 
 /// Who the source says is on call in one of its schedules.

@@ -1,6 +1,7 @@
 //! `/configuration`: an addition of `pd`. Exports and applies everything that configuration files may hold.
 
 pub(crate) mod audit;
+pub mod sandbox;
 pub mod tokens;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -84,7 +84,7 @@ impl Referable for ServiceId {
 }
 
 /// The built-in priorities: name, what it means, colour.
-const PRIORITIES: [(&str, &str, &str); 5] = [
+pub(crate) const PRIORITIES: [(&str, &str, &str); 5] = [
     ("P1", "everything stops until this is fixed", "a8171c"),
     ("P2", "customers suffer", "eb6016"),
     ("P3", "customers could suffer soon", "f9b406"),

@@ -12,6 +12,7 @@ use anyhow::Context as _;
 use pd_base::time::Timestamp;
 use pd_client::saved::SavedResponses;
 use pd_client::{Client, Secret, ServerKind, Target, Timeouts, contexts};
+use pd_import::rehearsal::Rehearsal;
 use pd_import::{TranslatedAccount, grafana_oncall, opsgenie, pagerduty};
 use url::Url;
 
@@ -27,8 +28,8 @@ const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(30), total: D
 
 /// Import from PagerDuty, Opsgenie or Grafana OnCall
 ///
-/// The source is only read. What cannot be imported is listed, and the next 90 days of shifts are compared. An import may
-/// be repeated, and one that was interrupted goes on where it was.
+/// The source is only read. What cannot be imported is listed. The next 90 days of shifts are compared, and whom the
+/// alerts of the last 30 days would reach. An import may be repeated, and one that was interrupted goes on where it was.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -192,24 +193,32 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 impl Options {
-    fn source(&self, url: Url, server: Option<ServerKind>, variable: &str) -> anyhow::Result<Target> {
+    /// With the place that its key is from.
+    fn source(
+        &self,
+        url: Url,
+        server: Option<ServerKind>,
+        variable: &str,
+    ) -> anyhow::Result<(Target, String)> {
         let token = self.from_token_file.as_deref().map(file_or_stdin).transpose()?.or_else(|| env(variable));
         let hint = format!("put it into a file and name that with --from-token-file, or set {variable}");
         let token = token.ok_or_else(|| CliError::usage("the source's API key is missing", hint))?;
-        Ok(Target {
+        let place = if self.from_token_file.is_some() { "--from-token-file" } else { variable };
+        let target = Target {
             context: None,
             urls: vec![url],
             token: Some(Secret::new(&token)),
             routing_key: None,
             from: None,
             server,
-        })
+        };
+        Ok((target, place.to_owned()))
     }
 }
 
 async fn import(
     session: &mut Session,
-    from: Target,
+    (from, key_place): (Target, String),
     options: Options,
     read: impl AsyncFnOnce(
         &Client,
@@ -224,6 +233,7 @@ async fn import(
         .ok()
         .and_then(|dirs| SavedResponses::open(&dirs.state.join("import"), &from, session.now()).ok())
         .map(Arc::new);
+    let urls = from.display_urls();
     let (mut source, mut began) = (
         session.client_with(
             from,
@@ -245,8 +255,12 @@ async fn import(
     let account = read(&source, began, &|what, done, total| bar.show(what, done, total)).await;
     drop(bar);
     let result = match account {
-        Ok(account) if options.save.is_some() || options.to.is_some() => save(session, account, &options),
-        Ok(account) => apply(session, account, &options, began).await,
+        Ok(account) => deliver(session, account, &options, began).await,
+        Err(pd_client::Error::Auth { message }) => Err(CliError::auth(
+            format!("{urls} did not accept the source's API key: {message}"),
+            format!("check the key in {key_place}, its rights, and the address in --from"),
+        )
+        .into()),
         Err(error) => Err(error.into()),
     };
     let is_interrupted = result
@@ -260,8 +274,33 @@ async fn import(
     result
 }
 
-fn save(session: &mut Session, account: TranslatedAccount, options: &Options) -> anyhow::Result<Exit> {
+/// Saves or applies the account, and proves it.
+async fn deliver(
+    session: &mut Session,
+    mut account: TranslatedAccount,
+    options: &Options,
+    read_at: Timestamp,
+) -> anyhow::Result<Exit> {
+    let rehearsal = Rehearsal::settle(&mut account, read_at);
+    let client = if options.save.is_some() || options.to.is_some() {
+        save(session, &mut account, options)?;
+        None
+    } else {
+        let client = session.client().await?;
+        apply(session, &client, &mut account, options).await?;
+        Some(client).filter(|_| !options.dry_run)
+    };
     print_skipped(session, &account.skipped);
+    let same_shifts = match (&client, &rehearsal) {
+        (Some(client), _) => proof::shifts_on_server(session, client, &account, read_at).await?,
+        (None, Some(rehearsal)) => proof::print_shifts(session, &account, &rehearsal.shifts(&account)),
+        (None, None) => false,
+    };
+    let same_routes = rehearsal.is_some_and(|it| proof::routes(session, &it, &account));
+    Ok(if same_shifts && same_routes && account.skipped.is_empty() { Exit::Ok } else { Exit::PartlyDone })
+}
+
+fn save(session: &mut Session, account: &mut TranslatedAccount, options: &Options) -> anyhow::Result<()> {
     if let Some(path) = &options.save {
         let text = serde_json::to_string_pretty(&account.configuration)? + "\n";
         files::save_private(path, &text).with_context(|| format!("cannot write {}", path.display()))?;
@@ -273,35 +312,34 @@ fn save(session: &mut Session, account: TranslatedAccount, options: &Options) ->
         ));
     }
     if let Some(folder) = &options.to {
-        let commands = escape(&files::write(folder, account.configuration)?);
+        let commands = escape(&files::write(folder, std::mem::take(&mut account.configuration))?);
         session
             .out
             .note(&format!("written; next: {commands}, then this import with --finish instead of --to"));
     }
-    Ok(Exit::Ok)
+    Ok(())
 }
 
 async fn apply(
     session: &mut Session,
-    mut account: TranslatedAccount,
+    client: &Client,
+    account: &mut TranslatedAccount,
     options: &Options,
-    read_at: Timestamp,
-) -> anyhow::Result<Exit> {
-    let client = session.client().await?;
+) -> anyhow::Result<()> {
     if !options.finish {
         let mut configuration = std::mem::take(&mut account.configuration);
         if let Some(imported) = &mut configuration.event_rules {
             // A list of rules is replaced as a whole, and those that were made here must stay.
-            let mut rules = super::export::current(&client).await?.event_rules.unwrap_or_default();
+            let mut rules = super::export::current(client).await?.event_rules.unwrap_or_default();
             rules.retain(|own| imported.iter().all(|it| it.name != own.name));
             imported.splice(..0, rules);
         }
         let wish = ApplyOptions { dry_run: options.dry_run, prune: false, yes: false };
-        apply::plan_and_apply(session, &client, &Files::from_configuration(configuration), wish).await?;
+        apply::plan_and_apply(session, client, &Files::from_configuration(configuration), wish).await?;
     }
     if !options.dry_run {
         let (made, there) = overrides::import_overrides(
-            &client,
+            client,
             &account.overrides,
             &mut account.skipped,
             &session.out.progress(),
@@ -311,9 +349,7 @@ async fn apply(
             session.out.note(&format!("{made} overrides created, {there} already existed"));
         }
     }
-    print_skipped(session, &account.skipped);
-    let is_equal = options.dry_run || proof::prove(session, &client, &account, read_at).await?;
-    Ok(if is_equal && account.skipped.is_empty() { Exit::Ok } else { Exit::PartlyDone })
+    Ok(())
 }
 
 fn print_skipped(session: &mut Session, lines: &[String]) {

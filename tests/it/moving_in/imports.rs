@@ -111,7 +111,7 @@ fn an_interrupted_import_from_pagerduty_goes_on() {
 #[test]
 fn the_proof_finds_what_was_changed_in_the_files_or_here() {
     let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
-    run(&rig, &import("opsgenie", &source, "--to oncall"));
+    has(&ends(&rig, PARTLY, &import("opsgenie", &source, "--to oncall")), &[PROVED]);
     has(&ends(&rig, 2, &import("opsgenie", &source, "--to oncall")), &["is not empty"]);
     run(&rig, "pd apply -f oncall");
     let finish = import("opsgenie", &source, "--finish");

@@ -1,10 +1,12 @@
-//! Asks the server who is on call after an import, and prints where the source says otherwise.
+//! Prints where the source says otherwise than the import's result: who is on call, and whom alerts reach.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::time::Timestamp;
 use pd_client::{Client, Request};
-use pd_import::proof::{PROVED_FOR, Rendered, differences};
+use pd_import::proof::{Difference, PROVED_FOR, Rendered, differences};
+use pd_import::rehearsal::Rehearsal;
+use pd_import::routing::misrouted;
 use pd_import::{ImportedOverride, Shift, TranslatedAccount};
 use pd_wire::rest::schedule::{Schedule, Subschedule};
 
@@ -13,8 +15,11 @@ use crate::incidents::view::count_of;
 use crate::output::{Tone, escape};
 use crate::session::Session;
 
-/// Returns whether all schedules are equal. `read_at` is when the source was read.
-pub(super) async fn prove(
+/// So many differences of a schedule, and kinds of alerts, are printed.
+const LINES_MAX: usize = 50;
+
+/// Asks the server. Returns whether all schedules are equal. `read_at` is when the source was read.
+pub(super) async fn shifts_on_server(
     session: &mut Session,
     client: &Client,
     account: &TranslatedAccount,
@@ -33,7 +38,7 @@ pub(super) async fn prove(
     // Overrides that had begun have started anew just now, by the server's clock.
     let range =
         session.now().plus(std::time::Duration::from_secs(60)).whole_second()..read_at.plus(PROVED_FOR);
-    let (bar, mut lines, mut equal) = (session.out.progress(), Vec::new(), 0);
+    let (bar, mut found) = (session.out.progress(), Vec::new());
     for (done, source) in (0..).zip(&account.schedules) {
         bar.show("comparing shifts", done, account.schedules.len() as u64);
         let mut here = Rendered::default();
@@ -51,26 +56,65 @@ pub(super) async fn prove(
                     .filter(|shift| !imported.iter().any(|it| brought(it, shift))),
             );
         }
-        let found = differences(source, &here, &range, |user| users.contains_key(user));
-        equal += usize::from(found.is_empty());
-        lines.extend(found.iter().map(|it| {
+        found.push(differences(source, &here, &range, |user| users.contains_key(user)));
+    }
+    drop(bar);
+    Ok(print_shifts(session, account, &found))
+}
+
+/// `found` has the differences of each schedule of the account. Returns whether there are none.
+pub(super) fn print_shifts(
+    session: &mut Session,
+    account: &TranslatedAccount,
+    found: &[Vec<Difference>],
+) -> bool {
+    let equal = found.iter().filter(|it| it.is_empty()).count();
+    if !found.is_empty() {
+        let all = count_of(found.len(), "schedule");
+        heading(session, equal == found.len(), &format!("the next 90 days are the same in {equal} of {all}"));
+    }
+    for (source, differences) in account.schedules.iter().zip(found) {
+        let line = |it: &Difference| {
             let (name, start, end) = (&source.names[0], it.time.start.to_iso(), it.time.end.to_iso());
             let cause = it.cause.as_deref().unwrap_or("NO CAUSE IS KNOWN: compare its layers and overrides");
             format!(
-                "  `{name}` from {start} to {end}: {} there, {} here; {cause}",
+                "`{name}` from {start} to {end}: {} there, {} here; {cause}",
                 who(&it.there),
                 who(&it.here)
             )
-        }));
+        };
+        print_lines(session, differences.iter().map(line));
     }
-    drop(bar);
-    let tone = if lines.is_empty() { Tone::Good } else { Tone::Warning };
-    session.out.note(&tone.paint(&format!(
-        "the next 90 days are the same in {equal} of {}",
-        count_of(account.schedules.len(), "schedule")
-    )));
-    lines.iter().for_each(|line| session.out.note(&escape(line)));
-    Ok(lines.is_empty())
+    equal == found.len()
+}
+
+/// Returns whether all alerts that the source gave would reach here what they reached there.
+pub(super) fn routes(session: &mut Session, rehearsal: &Rehearsal, account: &TranslatedAccount) -> bool {
+    if account.alerts.is_empty() {
+        session.out.note("routing was not compared: the source gave no alerts of the last 30 days");
+        return true;
+    }
+    let kinds = misrouted(rehearsal, &account.alerts);
+    let same = account.alerts.len() - kinds.iter().map(|kind| kind.count).sum::<usize>();
+    let all = count_of(account.alerts.len(), "alert");
+    heading(session, kinds.is_empty(), &format!("routing is the same for {same} of the latest {all}"));
+    let lines = kinds.iter().map(|kind| {
+        let (count, from, title) = (count_of(kind.count, "alert"), &kind.integration, &kind.example);
+        format!("{count} of `{from}`, such as `{title}`: {} there, {} here", kind.there, kind.here)
+    });
+    print_lines(session, lines);
+    kinds.is_empty()
+}
+
+fn heading(session: &mut Session, is_same: bool, text: &str) {
+    session.out.note(&if is_same { Tone::Good } else { Tone::Warning }.paint(text));
+}
+
+fn print_lines(session: &mut Session, lines: impl ExactSizeIterator<Item = String>) {
+    let more = Some(lines.len().saturating_sub(LINES_MAX)).filter(|more| *more > 0);
+    for line in lines.take(LINES_MAX).chain(more.map(|more| format!("and {more} more"))) {
+        session.out.note(&format!("  {}", escape(&line)));
+    }
 }
 
 fn brought(it: &ImportedOverride, shift: &Shift) -> bool {

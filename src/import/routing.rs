@@ -1,0 +1,145 @@
+//! Runs a source's past alerts through the translators and rules of `pd`, and finds those that would reach others.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_api::configuration::sandbox::Sandbox;
+use pd_base::time::Timestamp;
+use pd_domain::event::ellipsis;
+use pd_domain::id::UserId;
+use pd_domain::incident::{HoldReason, Incident};
+use pd_domain::policy::Target;
+use pd_domain::user::Urgency;
+use pd_senders::Translator;
+use serde_json::Value;
+
+use crate::json::items;
+use crate::layers::DAY;
+use crate::rehearsal::Rehearsal;
+
+/// How far back a source's alerts are read, and how many of the latest.
+pub(crate) const ALERTS_FOR: Duration = Duration::from_secs(30 * DAY);
+pub(crate) const ALERTS_MAX: usize = 500;
+const TITLE_CHARS_MAX: usize = 80;
+
+/// An alert that the source got, and what became of it there.
+#[derive(Clone, PartialEq, Debug)]
+pub struct PastAlert {
+    /// The names here of the integration that would get it, and of its service.
+    pub service: String,
+    pub integration: String,
+    pub title: String,
+    pub at: Timestamp,
+    /// As its sender would send it: a webhook's body, or an event of Events v2.
+    pub body: Value,
+    pub reached: Reached,
+}
+
+/// Whom an alert reached, as far as the source tells.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Reached {
+    Nobody,
+    /// By its name here.
+    Policy {
+        name: String,
+        urgency: Option<Urgency>,
+    },
+    /// Those who were told first, by e-mail address in lower case.
+    Users(BTreeSet<String>),
+}
+
+/// Alerts of one integration that differ in the same way.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Misrouted {
+    pub integration: String,
+    pub count: usize,
+    /// The title of one of them.
+    pub example: String,
+    pub there: String,
+    pub here: String,
+}
+
+/// Those that would reach nobody come first, then the frequent ones.
+pub fn misrouted(rehearsal: &Rehearsal, alerts: &[PastAlert]) -> Vec<Misrouted> {
+    let sandbox = &rehearsal.sandbox;
+    let mut kinds = BTreeMap::new();
+    for alert in alerts {
+        let mut paging = incidents(sandbox, alert);
+        paging.retain(|it| it.hold.as_ref().is_none_or(|hold| hold.reason != HoldReason::Suppressed));
+        let here = match paging.iter().find(|incident| !is_same(sandbox, incident, &alert.reached)) {
+            Some(incident) => describe(sandbox, incident),
+            None if paging.is_empty() && alert.reached != Reached::Nobody => "NOBODY".to_owned(),
+            None => continue,
+        };
+        let there = match &alert.reached {
+            Reached::Nobody => "nobody".to_owned(),
+            Reached::Policy { name, urgency } => policy_text(name, *urgency),
+            Reached::Users(users) => Vec::from_iter(users.iter().map(String::as_str)).join(" and "),
+        };
+        let key = (!paging.is_empty(), &alert.service, &alert.integration, there.clone(), here.clone());
+        let (integration, example) =
+            (alert.integration.clone(), ellipsis(&alert.title, TITLE_CHARS_MAX).to_string());
+        kinds.entry(key).or_insert(Misrouted { integration, count: 0, example, there, here }).count += 1;
+    }
+    let mut kinds = Vec::from_iter(kinds);
+    kinds.sort_by_key(|((pages, ..), kind)| (*pages, std::cmp::Reverse(kind.count)));
+    kinds.into_iter().map(|(_, kind)| kind).collect()
+}
+
+/// What the alert would open: an incident for each of its events.
+pub(crate) fn incidents(sandbox: &Sandbox, alert: &PastAlert) -> Vec<Arc<Incident>> {
+    let service = sandbox.state.services.with_name(&alert.service).next();
+    let found = service
+        .and_then(|service| service.integrations.iter().find(|it| *it.name == *alert.integration.trim()));
+    let Some(integration) = found else { return Vec::new() };
+    let translator = Translator::new(&integration.settings).unwrap_or_default();
+    let translated = translator.preview(integration.sender(), alert.body.to_string().as_bytes());
+    let events = items(&translated["events"]).cloned();
+    events.filter_map(|event| sandbox.incident(integration.routing_key, event, None, alert.at)).collect()
+}
+
+fn is_same(sandbox: &Sandbox, incident: &Incident, there: &Reached) -> bool {
+    match there {
+        Reached::Nobody => false,
+        Reached::Policy { name, urgency } => {
+            sandbox.state.policies.with_name(name).any(|policy| policy.id == incident.policy)
+                && urgency.is_none_or(|urgency| urgency == incident.urgency)
+        }
+        Reached::Users(users) => {
+            let first = first_users(sandbox, incident);
+            users.iter().any(|email| sandbox.user(email).is_some_and(|user| first.contains(&user)))
+        }
+    }
+}
+
+/// Everybody whose turn it may be to be paged first: the overrides of that time are not known.
+fn first_users(sandbox: &Sandbox, incident: &Incident) -> BTreeSet<UserId> {
+    let assigned = incident.assignments.iter().map(|it| it.user);
+    let mut users: BTreeSet<_> = assigned.chain(incident.responders.iter().map(|it| it.user)).collect();
+    let policy = sandbox.state.policies.get(&incident.policy).filter(|_| !incident.escalation.by_hand);
+    for target in policy.and_then(|policy| policy.rules.first()).into_iter().flat_map(|level| &level.targets)
+    {
+        match target {
+            Target::User(user) => _ = users.insert(*user),
+            Target::Schedule(id) => {
+                let Some(schedule) = sandbox.state.schedules.get(id) else { continue };
+                users.extend(schedule.layers.iter().flat_map(|layer| &layer.users));
+                users.extend(schedule.overrides.iter().map(|entry| entry.user));
+            }
+        }
+    }
+    users
+}
+
+fn describe(sandbox: &Sandbox, incident: &Incident) -> String {
+    match sandbox.state.policies.get(&incident.policy).filter(|_| !incident.escalation.by_hand) {
+        Some(policy) => policy_text(&policy.name, Some(incident.urgency)),
+        None => Vec::from_iter(incident.assignments.iter().map(|it| sandbox.email(it.user))).join(" and "),
+    }
+}
+
+fn policy_text(name: &str, urgency: Option<Urgency>) -> String {
+    let urgency = urgency.map(|urgency| format!(" with {} urgency", urgency.as_str()));
+    format!("policy `{name}`{}", urgency.unwrap_or_default())
+}
