@@ -45,6 +45,11 @@ pub(crate) fn finding(view: &View<'_>, finding: &Finding) -> String {
             if finding.spans.is_empty() { "nobody is ever on call" } else { "at times nobody is on call" },
             names(policies.iter().map(|id| view.name(*id)))
         ),
+        FindingKind::OverridesRunOut { schedule, at } => format!(
+            "schedule {}: has no layers, and its last override ends {}: give it layers, or import it again",
+            view.name(*schedule),
+            at.to_iso()
+        ),
         FindingKind::LayerAbsent { schedule, layer, stands_in, although_absent } => {
             let layers = view.state.schedules.get(schedule).and_then(|schedule| schedule.layer(*layer));
             let then = if *although_absent {

@@ -116,6 +116,7 @@ fn kind(what: &FindingKind) -> &'static str {
         FindingKind::LevelReachesNobody { .. } => "level_reaches_nobody",
         FindingKind::ServiceWithoutSource { .. } => "service_without_integration",
         FindingKind::ScheduleGap { .. } => "schedule_gap",
+        FindingKind::OverridesRunOut { .. } => "overrides_run_out",
         FindingKind::LayerAbsent { .. } => "layer_absent",
         FindingKind::UserUnreachable { .. } => "user_unreachable",
         FindingKind::UserWithoutRule { .. } => "user_without_rule",
@@ -131,9 +132,9 @@ fn subject(view: &View<'_>, what: &FindingKind) -> Option<Reference> {
         FindingKind::ServiceReachesNobody { service, .. } | FindingKind::ServiceWithoutSource { service } => {
             view.reference(*service)
         }
-        FindingKind::ScheduleGap { schedule, .. } | FindingKind::LayerAbsent { schedule, .. } => {
-            view.reference(*schedule)
-        }
+        FindingKind::ScheduleGap { schedule, .. }
+        | FindingKind::OverridesRunOut { schedule, .. }
+        | FindingKind::LayerAbsent { schedule, .. } => view.reference(*schedule),
         FindingKind::UserUnreachable { user, .. } | FindingKind::UserWithoutRule { user, .. } => {
             view.reference(*user)
         }

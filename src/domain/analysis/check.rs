@@ -9,6 +9,9 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
 
 use super::level::{self, RenderedSchedules, UnreachableCause};
 use super::reachability::{Reachability, reachability};
@@ -23,6 +26,9 @@ use crate::service::Service;
 use crate::user::{Channel, Urgency};
 
 pub use super::level::{RenderedSchedules as Rendered, UnreachableCause as Why};
+
+/// So long before the last override of a schedule without layers ends, that is reported, however short the range.
+const RUN_OUT_NOTICE: Duration = Duration::from_secs(8 * 7 * 24 * 60 * 60);
 
 /// A problem, or a remark.
 #[derive(Clone, PartialEq, Debug)]
@@ -47,6 +53,7 @@ impl Finding {
             FindingKind::LevelReachesNobody { .. } => self.spans.is_empty(),
             FindingKind::UserUnreachable { on_call, .. } => *on_call,
             FindingKind::ScheduleGap { .. }
+            | FindingKind::OverridesRunOut { .. }
             | FindingKind::LayerAbsent { .. }
             | FindingKind::UserWithoutRule { .. }
             | FindingKind::ServiceWithoutSource { .. } => false,
@@ -88,6 +95,11 @@ pub enum FindingKind {
         schedule: ScheduleId,
         /// Those that use it.
         policies: Vec<PolicyId>,
+    },
+    /// A schedule that policies use has nothing but overrides, as after an import, and the last one ends soon.
+    OverridesRunOut {
+        schedule: ScheduleId,
+        at: Timestamp,
     },
     /// All users of a layer are absent at once.
     LayerAbsent {
@@ -151,6 +163,7 @@ pub fn check(state: &State, shifts: &RenderedSchedules, channels: &BTreeSet<Chan
     }
     let gaps = schedule_gaps(state, shifts, &found);
     found.extend(gaps);
+    found.extend(overrides_running_out(state, shifts.range()));
     found.extend(services_without_source(state));
     found.extend(absent_layers(state, shifts));
     found.sort_by_key(|finding| (!finding.is_problem(), rank(&finding.kind)));
@@ -165,7 +178,7 @@ fn rank(what: &FindingKind) -> u8 {
         FindingKind::LevelReachesNobody { .. } => 3,
         FindingKind::UserUnreachable { .. } => 4,
         FindingKind::UserWithoutRule { .. } => 5,
-        FindingKind::ScheduleGap { .. } => 6,
+        FindingKind::ScheduleGap { .. } | FindingKind::OverridesRunOut { .. } => 6,
         FindingKind::ServiceWithoutSource { .. } => 7,
         FindingKind::LayerAbsent { .. } => 8,
     }
@@ -193,6 +206,22 @@ fn schedule_gaps(state: &State, shifts: &RenderedSchedules, found: &[Finding]) -
         })
     };
     schedules_in_use(state).into_iter().filter_map(gap).collect()
+}
+
+fn overrides_running_out(state: &State, range: Span) -> Vec<Finding> {
+    let finding = |id: ScheduleId| {
+        let schedule = state.schedules.get(&id)?;
+        let at = schedule.overrides.iter().map(|entry| entry.end).max()?;
+        let has_layers = schedule.layers.iter().any(|layer| layer.end.is_none_or(|end| end > range.start));
+        let is_soon = range.start < at && at <= range.end.max(range.start.plus(RUN_OUT_NOTICE));
+        (is_soon && !has_layers).then(|| Finding {
+            kind: FindingKind::OverridesRunOut { schedule: id, at },
+            urgencies: Urgency::BOTH.to_vec(),
+            spans: Vec::new(),
+            time_zone: Arc::clone(&schedule.time_zone),
+        })
+    };
+    schedules_in_use(state).into_iter().filter_map(finding).collect()
 }
 
 /// When a finding about a policy or a level reports already that nobody is on call in a schedule.

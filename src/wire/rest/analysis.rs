@@ -36,7 +36,7 @@ pub struct Finding {
     /// `problem`: a user is not reached; `warning`: good to know.
     pub severity: String,
     /// `policy_reaches_nobody`, `policy_without_level`, `service_reaches_nobody`, `level_reaches_nobody`,
-    /// `schedule_gap`, `user_unreachable`, `user_without_rule`, `last_resort_unreachable`,
+    /// `schedule_gap`, `overrides_run_out`, `user_unreachable`, `user_without_rule`, `last_resort_unreachable`,
     /// `service_without_integration`, `layer_absent`, `address_unusable`, `contact_methods_fail`,
     /// `contact_method_unverified`, `contact_method_opted_out` or `time_zone_unknown`.
     #[serde(rename = "type")]

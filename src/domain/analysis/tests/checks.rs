@@ -53,6 +53,7 @@ fn tell(world: &World, finding: &Finding) -> String {
         }
         FindingKind::LevelReachesNobody { level, why: it, .. } => format!("level {level}: {}", why(it)),
         FindingKind::ScheduleGap { schedule: id, .. } => format!("gap of {}", schedule(id)),
+        FindingKind::OverridesRunOut { schedule: id, .. } => format!("end of {}", schedule(id)),
         FindingKind::LayerAbsent { schedule: id, stands_in, .. } => {
             format!("{} instead of a layer of {}", world.name(*stands_in), schedule(id))
         }
