@@ -8,7 +8,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::id::{IntegrationId, PolicyId, PriorityId, UserId};
+use super::id::{IntegrationId, PolicyId, PriorityId, ServiceId, UserId};
 use super::incident::AlertPosition;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -28,6 +28,10 @@ pub struct Directions {
     /// Who is paged for a new incident, instead of the service's policy.
     #[serde(default, skip_serializing_if = "is_default")]
     pub responders: Responders,
+    /// Whose rules decide, instead of those of the integration's service. `responders` are paged beside them. From format
+    /// 6 on.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub services: Vec<ServiceId>,
     /// Added to the incident, unless it has the same already.
     #[serde(default, skip_serializing_if = "is_default")]
     pub notes: Vec<Arc<str>>,

@@ -17,6 +17,9 @@ pub const NEWEST: u16 = 6;
 /// what is forwarded.
 pub const CONVERSATIONS: u16 = 6;
 
+/// The first format in which an event's directions can name services, and an integration says what responders count.
+pub const NAMED_TEAMS: u16 = 6;
+
 /// The first format in which links can be revoked.
 pub(crate) const LINKS_FORMAT: u16 = 3;
 

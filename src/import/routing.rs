@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_api::configuration::sandbox::Sandbox;
+use pd_base::integration::IntegrationKind;
 use pd_base::time::Timestamp;
 use pd_domain::event::ellipsis;
 use pd_domain::id::UserId;
 use pd_domain::incident::{HoldReason, Incident};
 use pd_domain::policy::Target;
 use pd_domain::user::Urgency;
-use pd_senders::Translator;
+use pd_senders::opsgenie::responders::Directory;
+use pd_senders::{Translator, opsgenie};
 use serde_json::Value;
 
 use crate::json::items;
@@ -93,6 +95,12 @@ pub(crate) fn incidents(sandbox: &Sandbox, alert: &PastAlert) -> Vec<Arc<Inciden
     let found = service
         .and_then(|service| service.integrations.iter().find(|it| *it.name == *alert.integration.trim()));
     let Some(integration) = found else { return Vec::new() };
+    if integration.sender() == IntegrationKind::Opsgenie {
+        let directory = Directory { state: &sandbox.state, keyring: &sandbox.keyring, now: alert.at };
+        let (event, directions) = opsgenie::create(directory, integration, &alert.body);
+        let event = serde_json::from_slice(&event.encode()).unwrap_or_default();
+        return Vec::from_iter(sandbox.incident(integration.routing_key, event, Some(directions), alert.at));
+    }
     let translator = Translator::new(&integration.settings).unwrap_or_default();
     let translated = translator.preview(integration.sender(), alert.body.to_string().as_bytes());
     let events = items(&translated["events"]).cloned();
@@ -101,7 +109,8 @@ pub(crate) fn incidents(sandbox: &Sandbox, alert: &PastAlert) -> Vec<Arc<Inciden
 
 fn is_same(sandbox: &Sandbox, incident: &Incident, there: &Reached) -> bool {
     match there {
-        Reached::Nobody => false,
+        // It may have been over before its delay was.
+        Reached::Nobody => incident.hold.is_some(),
         Reached::Policy { name, urgency } => {
             sandbox.state.policies.with_name(name).any(|policy| policy.id == incident.policy)
                 && urgency.is_none_or(|urgency| urgency == incident.urgency)

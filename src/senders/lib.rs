@@ -18,7 +18,7 @@ pub mod inbound;
 pub mod instructions;
 mod json;
 pub mod mail;
-mod opsgenie;
+pub mod opsgenie;
 mod pagerduty;
 mod preview;
 mod sentry;

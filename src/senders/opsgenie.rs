@@ -1,9 +1,18 @@
-//! An alert of Opsgenie's API as an event.
+//! An alert of Opsgenie's API as an event, with directions.
 
-use pd_domain::event::{EventAction, Severity};
+pub mod responders;
+
+use std::sync::Arc;
+
+use pd_base::integration::settings::NamedResponders;
+use pd_domain::directions::Directions;
+use pd_domain::event::{EventAction, Severity, ellipsis};
+use pd_domain::id::{IdKey, PriorityId};
+use pd_domain::service::Integration;
 use pd_pipeline::door::lenient;
 use serde_json::Value;
 
+use self::responders::Directory;
 use super::NewEvent;
 use super::json::{first_text, items, text};
 
@@ -19,6 +28,61 @@ pub(crate) const PRIORITIES: [(&str, Severity); 5] = [
 pub(crate) const OWN_FIELDS: [&str; 5] = ["description", "tags", "actions", "alias", "priority"];
 /// Put before the name of a detail that is one of these.
 pub(crate) const DETAIL_PREFIX: &str = "details.";
+
+pub(crate) const DEFAULT_PRIORITY: &str = "P3";
+/// The detail that lists an alert's teams, if it has several.
+pub const TEAMS_DETAIL: &str = "opsgenie_teams";
+const NOTE_CHARS_MAX: usize = 25_000;
+
+/// The event of a request that creates an alert.
+pub fn create(directory: Directory<'_>, integration: &Integration, body: &Value) -> (NewEvent, Directions) {
+    let (state, mode) = (directory.state, integration.settings.responders.unwrap_or_default());
+    let given = items(body.get("responders").unwrap_or(&body["teams"]));
+    let mut named = directory.find(if mode == NamedResponders::Ignored { &[] } else { given }, "team");
+    let mut notes = Vec::new();
+    if !named.unknown.is_empty() {
+        notes.push(note(&format!(
+            "Not paged, because unknown here or with nobody on call: {}",
+            named.unknown.join(", ")
+        )));
+    }
+    // A team that is known must not silence what one that is not would have paged for.
+    let is_doubtful = !named.unknown.is_empty() && !named.services.is_empty();
+    if let Some((own, _)) = state.integration(integration.id)
+        && (mode == NamedResponders::Also || is_doubtful)
+        && !named.services.contains(&own.id)
+    {
+        named.services.push(own.id);
+    }
+    let mut event = alert(body);
+    if named.services.len() > 1 {
+        let teams = named.services.iter().filter_map(|id| Some(&*state.services.get(id)?.name));
+        event.details.insert(TEAMS_DETAIL.to_owned(), teams.collect());
+    }
+    let given = text(&body["priority"]);
+    let priority = state.account.as_ref().and_then(|account| {
+        priority(account.id_key, &given).or_else(|| {
+            let taken = || note(&format!("The priority `{given}` was taken as {DEFAULT_PRIORITY}"));
+            notes.extend((!given.is_empty()).then(taken));
+            priority(account.id_key, DEFAULT_PRIORITY)
+        })
+    });
+    let (services, responders) = if state.format >= pd_domain::format::NAMED_TEAMS {
+        (named.services, named.responders)
+    } else {
+        (Vec::new(), named.by_policies(state))
+    };
+    (event, Directions { priority, services, responders, notes, ..Directions::default() })
+}
+
+pub(crate) fn priority(id_key: IdKey, name: &str) -> Option<PriorityId> {
+    let (n, _) = (0..).zip(PRIORITIES).find(|(_, (it, _))| it.eq_ignore_ascii_case(name))?;
+    Some(id_key.priority(n))
+}
+
+pub(crate) fn note(text: &str) -> Arc<str> {
+    ellipsis(text, NOTE_CHARS_MAX)
+}
 
 pub(crate) fn alert(body: &Value) -> NewEvent {
     let (alias, priority) = (text(&body["alias"]), text(&body["priority"]));
@@ -49,7 +113,7 @@ pub(crate) fn details(body: &Value) -> impl Iterator<Item = (String, Value)> {
     body["details"].as_object().into_iter().flatten().map(|(name, value)| (detail_name(name), value.clone()))
 }
 
-pub(crate) fn detail_name(name: &str) -> String {
+pub fn detail_name(name: &str) -> String {
     if OWN_FIELDS.contains(&name) { format!("{DETAIL_PREFIX}{name}") } else { name.to_owned() }
 }
 

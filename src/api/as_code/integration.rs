@@ -71,6 +71,11 @@ pub(crate) fn checked_setup(
     {
         return Err(format!("settings: {reason}"));
     }
+    if let Some(reason) = format::refusal(state.format, format::NAMED_TEAMS)
+        && settings.as_ref().is_some_and(|settings| settings.responders.is_some())
+    {
+        return Err(format!("settings.responders: {reason}"));
+    }
     settings.as_ref().map(Translator::new).transpose()?;
     let secret = secret.map(|plain| keyring.seal_signing_secret(plain, ids)).transpose();
     Ok(IntegrationSetup {

@@ -26,6 +26,9 @@ pub struct Settings {
     pub email_parsing_fallback: Option<Fallback>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub templates: Option<Templates>,
+    /// From format 6 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub responders: Option<NamedResponders>,
 }
 
 impl Settings {
@@ -40,12 +43,24 @@ impl Settings {
             email_parsers: self.email_parsers.or(old.email_parsers),
             email_parsing_fallback: self.email_parsing_fallback.or(old.email_parsing_fallback),
             templates: self.templates.or(old.templates),
+            responders: self.responders.or(old.responders),
         }
     }
 
     pub fn is_empty(&self) -> bool {
         is_default(self)
     }
+}
+
+/// What the responders count that an alert of Opsgenie's API names.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NamedResponders {
+    /// They are paged instead of the integration's service.
+    #[default]
+    Instead,
+    Also,
+    Ignored,
 }
 
 /// Which mails open an incident.

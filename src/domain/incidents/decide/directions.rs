@@ -1,8 +1,11 @@
 //! Follows the directions of an event.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::draft::Draft;
+use super::rules::{self, PagingDecision, RuleStep, RulesResult};
 use super::{command, escalation, group};
 use crate::directions::{AlertUpdate, Directions, RequestResult, Responders};
 use crate::event::Event;
@@ -10,6 +13,7 @@ use crate::id::{IncidentNumber, IntegrationId, ServiceId};
 use crate::incident::{Agent, AlertPosition, EscalateReason, LogEntry, LogEntryKind};
 use crate::incidents::fact::Fact;
 use crate::purpose::Purpose;
+use crate::service::Service;
 
 /// The alert that an event applied to, or why there is none.
 pub(super) type Applied = Result<AlertPosition, Arc<str>>;
@@ -21,8 +25,50 @@ pub(super) fn incident_to_join(draft: &Draft, service: ServiceId, event: &Event)
     open.find(|it| it.hold.is_none() && it.alerts.len() < group::ALERTS_MAX).map(|it| it.number)
 }
 
+/// Evaluates the rules of the services that the event names, or else those of its `own`. The first of them that pages gets
+/// the incident, and the others help. No service silences or delays the page of another, or of another responder.
+pub(super) fn evaluate(
+    draft: &mut Draft,
+    own: &Arc<Service>,
+    integration: IntegrationId,
+    event: &Event,
+    trace: Option<&mut Vec<RuleStep>>,
+) -> RulesResult {
+    let named = responders(draft, event);
+    let ids = event.directions.iter().flat_map(|directions| &directions.services);
+    let services: Vec<_> =
+        ids.filter_map(|id| draft.state.services.get(id)).filter(|it| !it.disabled).cloned().collect();
+    let mut lead = rules::evaluate(draft, services.first().unwrap_or(own), integration, event, trace);
+    lead.responders = named.clone();
+    if services.is_empty() {
+        return lead;
+    }
+    let pages = |result: &RulesResult| {
+        result.dropped_by.is_none() && result.paging != PagingDecision::Suppress && !result.service.disabled
+    };
+    let mut policies = Vec::from_iter(pages(&lead).then_some(lead.service.escalation_policy));
+    for service in &services[1..] {
+        let result = rules::evaluate(draft, service, integration, event, None);
+        if pages(&result) {
+            policies.push(result.service.escalation_policy);
+            if !pages(&lead) {
+                lead = result;
+            }
+        }
+    }
+    if policies.len() > 1 || named != Responders::default() {
+        let mut seen = BTreeSet::new();
+        policies.extend(named.policies);
+        policies.retain(|id| seen.insert(*id));
+        lead.responders = Responders { policies, users: named.users };
+        // A pause of no length also replaces that of the service.
+        (lead.paging, lead.dropped_by) = (PagingDecision::Pause(Duration::ZERO), None);
+    }
+    lead
+}
+
 /// Those whom the event names and who still exist.
-pub(super) fn responders(draft: &Draft, event: &Event) -> Responders {
+fn responders(draft: &Draft, event: &Event) -> Responders {
     let mut named = event.directions.as_ref().map(|it| it.responders.clone()).unwrap_or_default();
     named.policies.retain(|id| draft.state.policies.contains_key(id));
     named.users.retain(|id| draft.state.users.contains_key(id));

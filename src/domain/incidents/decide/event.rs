@@ -50,7 +50,7 @@ fn route(
     const NOT_OPEN: &str = "Alert does not exist, or is not open";
     let given = event.directions.as_deref();
     let update = given.and_then(|it| it.update.as_ref());
-    let mut judged = rules::evaluate(draft, service, integration, event, trace);
+    let mut judged = directions::evaluate(draft, service, integration, event, trace);
     if let Some(rule) = judged.dropped_by.take().filter(|_| update.is_none()) {
         rules::count_dropped(draft, rule, event);
         return Err("An event rule dropped it".into());
@@ -235,7 +235,7 @@ fn trigger(
         address: event.address,
     };
     let mut opened = new_incident(draft, service, urgency, cause);
-    let named = directions::responders(draft, event);
+    let named = std::mem::take(&mut judged.responders);
     opened.policy = named.policies.first().copied().unwrap_or(opened.policy);
     if judged.paging == PagingDecision::Suppress {
         opened.auto_resolve_at.get_or_insert(draft.now.plus(hold::SUPPRESSED_FOR));

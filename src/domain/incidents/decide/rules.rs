@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::draft::Draft;
+use crate::directions::Responders;
 use crate::event::{DedupKey, Event, EventAction, Severity, ellipsis};
 use crate::expression::Fields;
 use crate::id::{IncidentNumber, IntegrationId, PriorityId};
@@ -33,6 +34,8 @@ pub(super) struct RulesResult {
     pub(super) notes: Vec<Arc<str>>,
     pub(super) applied: Vec<(RuleRef, Vec<RuleEffect>)>,
     pub(super) dropped_by: Option<RuleRef>,
+    /// Who is paged instead of the service's policy.
+    pub(super) responders: Responders,
     integration: IntegrationId,
     fields: Option<Fields>,
 }
@@ -86,6 +89,7 @@ impl RulesResult {
             notes: Vec::new(),
             applied: Vec::new(),
             dropped_by: None,
+            responders: Responders::default(),
             integration,
             fields: None,
         }
@@ -118,6 +122,13 @@ pub(super) fn evaluate(
     mut trace: Option<&mut Vec<RuleStep>>,
 ) -> RulesResult {
     let mut judged = RulesResult::unchanged(service, integration, event);
+    // The event has named another service than that of its integration.
+    if service.integration(integration).is_none()
+        && let Some((own, _)) = draft.state.integration(integration)
+    {
+        let fields = judged.fields.insert(event_fields(own, integration, &event.dedup_key, &event.body.0));
+        fields.set("service", &service.name);
+    }
     if draft.state.rules.is_empty() {
         return judged;
     }

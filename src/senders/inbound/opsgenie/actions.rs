@@ -1,6 +1,5 @@
 //! Requests that create and change alerts.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use http::StatusCode;
@@ -8,16 +7,16 @@ use pd_base::clock::within;
 use pd_base::time::Timestamp;
 use pd_domain::directions::{AlertUpdate, Directions, Responders};
 use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
+use pd_domain::incidents::state::State;
 use pd_pipeline::ingest::RejectReason;
 use serde_json::{Map, Value, json};
 
-use super::names::DEFAULT_PRIORITY;
 use super::{Answer, Request, VIA, behind, not_found, wrong_field};
 use crate::inbound::event;
 use crate::json::{first_text, items};
-use crate::opsgenie::{self, detail_name, words};
+use crate::opsgenie::responders::Directory;
+use crate::opsgenie::{self, detail_name, note, words};
 
-const NOTE_CHARS_MAX: usize = 25_000;
 /// How long an edit waits for others.
 const EDIT_TIMEOUT: Duration = Duration::from_secs(5);
 impl Request<'_> {
@@ -58,8 +57,7 @@ impl Request<'_> {
                 ("CustomAction", Some(AlertUpdate::Note))
             }
             ("PUT" | "POST", "priority") => {
-                let priority = self
-                    .priority(&self.field("priority"))
+                let priority = opsgenie::priority(self.id_key, &self.field("priority"))
                     .ok_or_else(|| wrong_field("`priority` must be P1 to P5"))?;
                 ("UpdatePriority", Some(AlertUpdate::Priority(priority)))
             }
@@ -81,34 +79,24 @@ impl Request<'_> {
         json!({"event_action": action, "dedup_key": self.path.id}).to_string().into_bytes()
     }
 
+    fn directory<'a>(&'a self, state: &'a State) -> Directory<'a> {
+        Directory { state, keyring: &self.inbound.deps.keyring, now: self.inbound.deps.clock.now() }
+    }
+
     /// The responder in this field, who must exist.
     fn known(&self, field: &str, kind: &str) -> Result<Responders, RejectReason> {
-        let (found, _) = self.responders(items(&self.body[field]), kind);
-        Some(found)
+        let state = self.inbound.intake().state();
+        Some(self.directory(&state).find(items(&self.body[field]), kind).by_policies(&state))
             .filter(|it| *it != Responders::default())
             .ok_or_else(|| wrong_field(format!("`{field}` names nobody who is known here")))
     }
 
     async fn create(&mut self) -> Answer {
-        let (responders, unknown) =
-            self.responders(items(self.body.get("responders").unwrap_or(&self.body["teams"])), "team");
-        let mut notes = Vec::new();
-        if !unknown.is_empty() {
-            notes.push(note(&format!(
-                "Not paged, because unknown here or with nobody on call: {}",
-                unknown.join(", ")
-            )));
-        }
-        let given = self.field("priority");
-        let priority = self.priority(&given).or_else(|| {
-            notes.extend(
-                (!given.is_empty())
-                    .then(|| note(&format!("The priority `{given}` was taken as {DEFAULT_PRIORITY}"))),
-            );
-            self.priority(DEFAULT_PRIORITY)
-        });
-        let directions = Directions { priority, responders, notes, ..Directions::default() };
-        let body = opsgenie::alert(&self.body).encode();
+        let state = self.inbound.intake().state();
+        let (event, directions) = opsgenie::create(self.directory(&state), &self.integration, &self.body);
+        let body = event.encode();
+        // The wait for the door must not keep these in memory.
+        drop((state, event));
         self.store("Create", body, directions).await
     }
 
@@ -179,8 +167,4 @@ impl Request<'_> {
         self.inbound.intake().accept_all(VIA, vec![event]).await?;
         Ok((StatusCode::ACCEPTED, json!({"result": "Request will be processed"})))
     }
-}
-
-fn note(text: &str) -> Arc<str> {
-    ellipsis(text, NOTE_CHARS_MAX)
 }

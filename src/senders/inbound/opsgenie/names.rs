@@ -1,34 +1,16 @@
-//! What Opsgenie's names of alerts, priorities and responders mean here.
+//! What Opsgenie's names of alerts and priorities mean here.
 
-use std::sync::Arc;
-
-use pd_domain::directions::Responders;
-use pd_domain::id::{IncidentNumber, LongId, ObjectId, PriorityId};
+use pd_domain::id::{IncidentNumber, LongId, PriorityId};
 use pd_domain::incident::AlertPosition;
 use pd_domain::incidents::state::State;
-use pd_domain::incidents::table::Object;
-use pd_domain::policy::EscalationPolicy;
-use pd_domain::schedule::Schedule;
-use pd_domain::service::Service;
-use pd_domain::team::Team;
-use pd_domain::user::User;
 use pd_pipeline::door::lenient;
 use pd_pipeline::ingest::RejectReason;
-use serde_json::Value;
 
 use super::{Request, wrong_field};
-use crate::json::{first_text, text};
-use crate::opsgenie::PRIORITIES;
-
-pub(super) const DEFAULT_PRIORITY: &str = "P3";
-const RESPONDERS_MAX: usize = 50;
+use crate::json::text;
+use crate::opsgenie::{DEFAULT_PRIORITY, PRIORITIES};
 
 impl Request<'_> {
-    pub(super) fn priority(&self, name: &str) -> Option<PriorityId> {
-        let (n, _) = (0..).zip(PRIORITIES).find(|(_, (it, _))| it.eq_ignore_ascii_case(name))?;
-        Some(self.id_key.priority(n))
-    }
-
     pub(super) fn priority_name(&self, id: Option<PriorityId>) -> &'static str {
         let found = (0..).zip(PRIORITIES).find(|(n, _)| Some(self.id_key.priority(*n)) == id);
         found.map_or(DEFAULT_PRIORITY, |(_, (name, _))| name)
@@ -64,47 +46,9 @@ impl Request<'_> {
             .or_else(|| state.open_alert(self.integration.id, &lenient::dedup_key(&self.path.id)));
         Ok(at.and_then(|at| state.shared_alert(at)))
     }
-
-    /// Those that exist here, and the names of the others. `kind` is that of a responder without a type.
-    pub(super) fn responders(&self, given: &[Value], kind: &str) -> (Responders, Vec<String>) {
-        let (state, deps) = (self.inbound.intake().state(), &self.inbound.deps);
-        let (mut found, mut unknown) = (Responders::default(), Vec::new());
-        for it in given.iter().take(RESPONDERS_MAX) {
-            let name = first_text([&it["username"], &it["name"], &it["id"], it]);
-            let kind = it["type"].as_str().unwrap_or(kind).to_lowercase();
-            let (policy, user) = match kind.as_str() {
-                _ if name.is_empty() => continue,
-                "user" => {
-                    let user = state.users.with_unique_key(&deps.keyring.fingerprint(&name));
-                    (None, user.or_else(|| named::<User>(&state, &name)).map(|it| it.id))
-                }
-                "schedule" => {
-                    let shift = named::<Schedule>(&state, &name)
-                        .and_then(|it| state.resolve_schedule(it).shift(deps.clock.now()));
-                    (None, shift.map(|it| it.on_call.user))
-                }
-                "escalation" => (named::<EscalationPolicy>(&state, &name).map(|it| it.id), None),
-                _ => {
-                    let of_service = named::<Service>(&state, &name).map(|it| it.escalation_policy);
-                    (of_service.or_else(|| named::<Team>(&state, &name)?.policies.first().copied()), None)
-                }
-            };
-            if policy.is_none() && user.is_none() {
-                unknown.push(format!("{kind} {name}"));
-            }
-            found.policies.extend(policy.filter(|it| !found.policies.contains(it)));
-            found.users.extend(user.filter(|it| !found.users.contains(it)));
-        }
-        (found, unknown)
-    }
 }
 
 /// The incident's number; for further alerts of an incident with their index.
 pub(super) fn tiny_id(at: AlertPosition) -> String {
     if at.index == 0 { at.number.to_string() } else { format!("{}.{}", at.number, at.index) }
-}
-
-fn named<'s, T: Object>(state: &'s State, name: &str) -> Option<&'s Arc<T>> {
-    let table = T::table(state);
-    table.with_name(name).next().or_else(|| table.get(&T::Id::from(name.parse::<ObjectId>().ok()?)))
 }

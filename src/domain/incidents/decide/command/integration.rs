@@ -80,6 +80,9 @@ fn save(
     if *setup != IntegrationSetup::default() {
         check::format(draft, format::SENDERS)?;
     }
+    if setup.settings.as_ref().is_some_and(|settings| settings.responders.is_some()) {
+        check::format(draft, format::NAMED_TEAMS)?;
+    }
     new.settings = setup.settings.clone().unwrap_or(new.settings);
     match (&setup.secret, &new.secret) {
         (None, _) => {}
@@ -97,10 +100,11 @@ fn save(
 fn validate(draft: &Draft, service: &Service, new: &Integration) -> Result<(), Rejection> {
     let (mut errors, kind) = (Errors::default(), new.sender());
     errors.required_text("name", &new.name, LABEL_MAX);
-    let for_mail = Settings { templates: None, ..(*new.settings).clone() };
+    let for_mail = Settings { templates: None, responders: None, ..(*new.settings).clone() };
     for (is_fine, what, kinds) in [
         (for_mail.is_empty() || kind == IntegrationKind::Email, "settings for mail", "email"),
         (new.settings.templates.is_none() || kind == IntegrationKind::Webhook, "templates", "webhook"),
+        (new.settings.responders.is_none() || kind == IntegrationKind::Opsgenie, "responders", "opsgenie"),
         (new.secret.is_none() || kind.can_sign(), "secrets", "grafana, sentry or github"),
     ] {
         errors.unless(is_fine, || {
