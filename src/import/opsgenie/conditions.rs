@@ -1,59 +1,237 @@
-//! Translates the criteria of routing rules and policies to conditions of event rules. Opsgenie ignores letter case.
+//! Reads the filters of rules and policies, and writes conditions of event rules. Opsgenie ignores letter case.
 
-use serde_json::Value;
+use pd_senders::opsgenie::detail_name;
 
-use crate::json::{items, literal, text};
+use crate::field::{Field, given, items, text};
+use crate::json::literal;
 
-/// The error is what conditions here do not have.
-pub(super) fn condition(rule: &Value, criteria: &Value) -> Result<String, &'static str> {
-    if rule["timeRestriction"].is_object() || rule["timeRestrictions"].is_object() {
-        return Err("hours");
-    }
-    let joint = match text(&criteria["type"]) {
-        "match-any-condition" => " or ",
-        "match-all-conditions" => " and ",
-        _ => return Ok("true".to_owned()),
-    };
-    let all: Option<Vec<_>> = items(&criteria["conditions"]).map(comparison).collect();
-    all.filter(|all| !all.is_empty())
-        .map(|all| all.join(joint))
-        .ok_or("regular expressions, or other conditions that event rules do not have")
+pub(super) const PRIORITIES: [&str; 5] = ["P1", "P2", "P3", "P4", "P5"];
+pub(super) const DEFAULT_PRIORITY: &str = "P3";
+pub(super) const UNKNOWN: &str = "regular expressions, or other conditions that event rules do not have";
+/// The texts of an alert: their names there, and in event rules.
+pub(super) const TEXTS: [(&str, &str); 5] = [
+    ("message", "summary"),
+    ("alias", "dedup_key"),
+    ("source", "source"),
+    ("entity", "component"),
+    ("description", "custom_details.description"),
+];
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Filter {
+    /// Whether one check suffices.
+    pub(super) is_any: bool,
+    /// Each with the result that it must have.
+    pub(super) checks: Vec<(Check, bool)>,
 }
 
-fn comparison(it: &Value) -> Option<String> {
-    let (expected, operation) = (text(&it["expectedValue"]), text(&it["operation"]));
-    let test = match (text(&it["field"]), operation) {
-        ("tags", "contains") => format!("{} in custom_details.tags", literal(expected)),
-        ("extra-properties" | "details", "contains-key") => {
-            format!("{} in custom_details", literal(expected))
+#[derive(Clone, Debug)]
+pub(super) enum Check {
+    /// It is one of these.
+    Priority(Vec<&'static str>),
+    /// In lower case.
+    Tag(String),
+    NoTags,
+    HasDetail(String),
+    /// The text is in lower case.
+    Text(Part, Comparison, String),
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Part {
+    Priority,
+    Tags,
+    /// By its name in event rules.
+    Text(&'static str),
+    Detail(String),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Comparison {
+    Equals,
+    Contains,
+    StartsWith,
+    EndsWith,
+}
+
+/// The filter of a rule, which has it in this field. The error is what conditions here do not have.
+pub(super) fn filter(rule: &Field, field: &str) -> Result<Filter, &'static str> {
+    let (given, hours) = (&rule[field], [&rule["timeRestriction"], &rule["timeRestrictions"]]);
+    let kinds =
+        [("match-all", None), ("match-any-condition", Some(true)), ("match-all-conditions", Some(false))];
+    let read = match given["type"].one_of(&kinds).or_else(|| given["conditionMatchType"].one_of(&kinds)) {
+        _ if hours.iter().any(|hours| !hours.is_default()) => Err("hours"),
+        Some(Some(is_any)) => {
+            let checks: Option<Vec<_>> =
+                items(&given["conditions"]).map(|it| Some((check(it)?, it["not"] != true))).collect();
+            let checks = checks.filter(|checks| !checks.is_empty() && given.is_understood());
+            checks.map(|checks| Filter { is_any, checks }).ok_or(UNKNOWN)
         }
+        Some(None) => Ok(Filter::default()),
+        None if given.is_default() => Ok(Filter::default()),
+        None => Err(UNKNOWN),
+    };
+    hours.into_iter().chain([given]).for_each(Field::dismiss);
+    read
+}
+
+fn check(condition: &Field) -> Option<Check> {
+    let (expected, operation) = (text(&condition["expectedValue"]), text(&condition["operation"]));
+    Some(match (text(&condition["field"]), operation) {
+        // A tag is searched in the text of the list, where these would be written otherwise.
+        ("tags", "contains") if expected.contains(|c: char| "\"'\\".contains(c) || c.is_control()) => {
+            return None;
+        }
+        ("tags", "contains") => Check::Tag(expected.trim().to_lowercase()),
+        ("tags", "is-empty") => Check::NoTags,
+        ("extra-properties" | "details", "contains-key") => Check::HasDetail(expected.to_owned()),
         ("priority", _) => {
-            // P1 is the greatest.
-            let (_, sign) = [("equals", "=="), ("greater-than", "<"), ("less-than", ">")]
-                .into_iter()
-                .find(|(name, _)| *name == operation)?;
-            format!("custom_details.priority|default('P3') {sign} {}", literal(&expected.to_uppercase()))
+            let at = PRIORITIES.iter().position(|priority| priority.eq_ignore_ascii_case(expected))?;
+            Check::Priority(match operation {
+                "equals" => vec![PRIORITIES[at]],
+                // P1 is the greatest.
+                "greater-than" => PRIORITIES[..at].to_vec(),
+                "less-than" => PRIORITIES[at + 1..].to_vec(),
+                _ => return None,
+            })
         }
         (field, _) => {
-            let field = match field {
-                "message" => "summary",
-                "alias" => "dedup_key",
-                "source" => "source",
-                "entity" => "component",
-                "description" => "custom_details.description",
-                "extra-properties" => &format!("custom_details[{}]", literal(it["key"].as_str()?)),
+            let part = match field {
+                "extra-properties" => Part::Detail(given(&condition["key"])?),
+                _ => Part::Text(TEXTS.iter().find(|(name, _)| *name == field)?.1),
+            };
+            let (comparison, expected) = match operation {
+                "equals" => (Comparison::Equals, expected),
+                "is-empty" => (Comparison::Equals, ""),
+                "contains" => (Comparison::Contains, expected),
+                "starts-with" => (Comparison::StartsWith, expected),
+                "ends-with" => (Comparison::EndsWith, expected),
                 _ => return None,
             };
-            let (field, expected) = (format!("{field}|default('')|lower"), literal(&expected.to_lowercase()));
-            match operation {
-                "equals" => format!("{field} == {expected}"),
-                "contains" => format!("{expected} in {field}"),
-                "starts-with" => format!("{field} is startingwith({expected})"),
-                "ends-with" => format!("{field} is endingwith({expected})"),
-                "is-empty" => format!("{field} == ''"),
-                _ => return None,
-            }
+            Check::Text(part, comparison, expected.to_lowercase())
         }
-    };
-    Some(if it["not"] == true { format!("not ({test})") } else { test })
+    })
+}
+
+impl Check {
+    /// Of an alert as its sender sent it.
+    pub(super) fn test(&self) -> Test {
+        let list = |all: Vec<&str>| Vec::from_iter(all.iter().map(|it| format!("'{it}'"))).join(", ");
+        Test::of(match self {
+            Self::Priority(wanted) if wanted.is_empty() => return Test::NEVER,
+            // An alert without a valid priority has the default.
+            Self::Priority(wanted) if wanted.contains(&DEFAULT_PRIORITY) => {
+                let others = PRIORITIES.into_iter().filter(|priority| !wanted.contains(priority));
+                format!("custom_details.priority not in [{}]", list(others.collect()))
+            }
+            Self::Priority(wanted) => format!("custom_details.priority in [{}]", list(wanted.clone())),
+            Self::Tag(tag) => format!("'\"{tag}\"' in custom_details.tags|string|lower"),
+            Self::NoTags => "custom_details.tags is undefined".to_owned(),
+            Self::HasDetail(name) => format!("{} in custom_details", literal(&detail_name(name))),
+            Self::Text(part, comparison, expected) => {
+                let field = match part {
+                    Part::Detail(name) => format!("custom_details[{}]", literal(&detail_name(name))),
+                    Part::Text(field) => (*field).to_owned(),
+                    Part::Priority | Part::Tags => return Test::UNKNOWN,
+                };
+                let (field, expected) = (format!("{field}|default('')|lower"), literal(expected));
+                match comparison {
+                    Comparison::Equals => format!("{field} == {expected}"),
+                    Comparison::Contains => format!("{expected} in {field}"),
+                    Comparison::StartsWith => format!("{field} is startingwith({expected})"),
+                    Comparison::EndsWith => format!("{field} is endingwith({expected})"),
+                }
+            }
+        })
+    }
+}
+
+impl Comparison {
+    pub(super) fn holds(self, text: &str, expected: &str) -> bool {
+        let text = text.to_lowercase();
+        match self {
+            Self::Equals => text == expected,
+            Self::Contains => text.contains(expected),
+            Self::StartsWith => text.starts_with(expected),
+            Self::EndsWith => text.ends_with(expected),
+        }
+    }
+}
+
+/// A condition of an event rule, as short as what is known makes it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Test {
+    form: Form,
+    /// Otherwise it depends on something that is left out, and is only a guess.
+    pub(super) is_sure: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum Form {
+    Constant(bool),
+    /// Its outermost operator is no `or`.
+    All(String),
+    Any(String),
+}
+
+impl Test {
+    pub(super) const ALWAYS: Self = Self { form: Form::Constant(true), is_sure: true };
+    pub(super) const NEVER: Self = Self { form: Form::Constant(false), is_sure: true };
+    pub(super) const UNKNOWN: Self = Self { form: Form::Constant(false), is_sure: false };
+
+    pub(super) fn of(comparison: String) -> Self {
+        Self { form: Form::All(comparison), is_sure: true }
+    }
+
+    pub(super) fn integration(name: &str) -> Self {
+        Self::of(format!("integration == {}", literal(name)))
+    }
+
+    /// `None`: it never holds.
+    pub(super) fn text(&self) -> Option<String> {
+        match &self.form {
+            Form::Constant(holds) => holds.then(|| "true".to_owned()),
+            Form::All(text) | Form::Any(text) => Some(text.clone()),
+        }
+    }
+
+    pub(super) fn negated(&self) -> Self {
+        let form = match &self.form {
+            Form::Constant(holds) => Form::Constant(!holds),
+            Form::All(text) | Form::Any(text) => Form::All(format!("not ({text})")),
+        };
+        Self { form, is_sure: self.is_sure }
+    }
+
+    pub(super) fn and(&self, other: &Self) -> Self {
+        self.joined(other, &Self::NEVER, |left, right| {
+            let [left, right] = [left, right]
+                .map(|(text, is_any)| if is_any { format!("({text})") } else { text.to_owned() });
+            Form::All(format!("{left} and {right}"))
+        })
+    }
+
+    pub(super) fn or(&self, other: &Self) -> Self {
+        self.joined(other, &Self::ALWAYS, |(left, _), (right, _)| Form::Any(format!("{left} or {right}")))
+    }
+
+    /// `decisive` on one side is the result, whatever the other is. `join` gets each text, and whether it is an `or`.
+    fn joined(
+        &self,
+        other: &Self,
+        decisive: &Self,
+        join: impl Fn((&str, bool), (&str, bool)) -> Form,
+    ) -> Self {
+        if self == decisive || other == decisive {
+            return decisive.clone();
+        }
+        let form = match (&self.form, &other.form) {
+            (left, right) if *left == decisive.form || *right == decisive.form => decisive.form.clone(),
+            (Form::Constant(_), rest) | (rest, Form::Constant(_)) => rest.clone(),
+            (one @ (Form::All(left) | Form::Any(left)), two @ (Form::All(right) | Form::Any(right))) => {
+                join((left, matches!(one, Form::Any(_))), (right, matches!(two, Form::Any(_))))
+            }
+        };
+        Self { form, is_sure: self.is_sure && other.is_sure }
+    }
 }

@@ -2,100 +2,187 @@
 
 use std::collections::BTreeMap;
 
-use pd_wire::configuration::{Policy, Service, Target};
-use serde_json::Value;
+use pd_base::kind::Kind;
+use pd_wire::configuration::{Layer, Policy, Schedule, Service, Target};
 
-use super::{Account, delay};
+use super::teams::default_route;
+use super::{delay, description, find};
+use crate::Shift;
 use crate::builder::{Builder, Step};
-use crate::json::{given, id, items, number, text};
+use crate::field::{Field, given, id, items, number, text, time};
+use crate::layers::{Part, WEEK, length};
 
-/// Services without names, by the id of the escalation, schedule or user that they page.
-pub(super) struct Escalations(BTreeMap<String, Option<Service>>);
+/// How deep teams, escalations and schedules are followed through each other.
+pub(super) const DEPTH_MAX: usize = 4;
+const REPEATS_MAX: u8 = 9;
+/// The shortest wait before a repeat, in seconds.
+const WAIT_MIN: u64 = 60;
 
-impl Escalations {
-    pub(super) fn new(out: &mut Builder, account: &Account) -> Self {
-        Self(account.escalations.iter().map(|it| (id(it), escalation(out, account, it))).collect())
+pub(super) struct Escalations<'a> {
+    account: &'a Field,
+    /// Services without names, by the id of the escalation, schedule or user that they page.
+    services: BTreeMap<String, Option<Service>>,
+    /// Who stands in for a user, by that user's id.
+    forwardings: BTreeMap<String, Vec<Shift>>,
+    /// The schedules that were made of these, by the same ids.
+    stand_ins: BTreeMap<String, String>,
+}
+
+impl<'a> Escalations<'a> {
+    pub(super) fn new(out: &mut Builder, account: &'a Field) -> Self {
+        let forwardings = forwardings(out, account);
+        let mut all = Self { account, services: BTreeMap::new(), forwardings, stand_ins: BTreeMap::new() };
+        for escalation in items(&account["escalations"]) {
+            let service = all.escalation(out, escalation);
+            all.services.insert(id(escalation), service);
+        }
+        all
     }
 
     /// `None`: the source pages nobody.
-    pub(super) fn paging(&mut self, out: &mut Builder, whom: &Value) -> Option<Service> {
+    pub(super) fn paging(&mut self, out: &mut Builder, whom: &Field) -> Option<Service> {
         if whom["type"] == "none" {
             return None;
         }
-        let service = self.0.entry(id(whom)).or_insert_with(|| {
-            let targets = targets(out, whom);
-            let name = targets
-                .first()
-                .and_then(|it| it.schedule.clone().or(it.user.clone()))
-                .or_else(|| given(&whom["name"]))?;
-            out.policy(
-                Policy { name, ..Policy::default() },
-                vec![Step { after: 0, targets, round_robin: false }],
-                0,
-            )
+        whom["type"].one_of(&[("escalation", ()), ("schedule", ()), ("user", ())]);
+        if !self.services.contains_key(&id(whom)) {
+            let targets = self.targets(out, whom);
+            let first = targets.first().and_then(|target| target.schedule.clone().or(target.user.clone()));
+            let name = first.or_else(|| given(&whom["name"])).unwrap_or_else(|| id(whom));
+            let steps = vec![Step { after: 0, targets, round_robin: false }];
+            self.services.insert(id(whom), out.policy(Policy { name, ..Policy::default() }, steps, 0));
+        }
+        Some(self.services.get(&id(whom)).cloned().flatten().unwrap_or_else(|| out.spare()))
+    }
+
+    /// Of a schedule or a user. A user who forwards is paged by a schedule of their own, whose overrides do that.
+    fn targets(&mut self, out: &mut Builder, whom: &Field) -> Vec<Target> {
+        if whom["type"] == "schedule" {
+            return out.schedule_targets(&id(whom));
+        }
+        let (Some(shifts), Some(email)) =
+            (self.forwardings.get(&id(whom)), out.emails.get(&id(whom)).cloned())
+        else {
+            return out.user_targets([text(&whom["id"])]);
+        };
+        let name = self.stand_ins.entry(id(whom)).or_insert_with(|| {
+            let name = out.unique_name(Kind::Schedule, &email);
+            let rotation_start = "2020-01-06T00:00:00Z".to_owned();
+            let layer = Layer {
+                name: "always".to_owned(),
+                users: vec![email],
+                rotation_start,
+                turn: length(WEEK),
+                ..Layer::default()
+            };
+            let head = Schedule { name: name.clone(), time_zone: "UTC".to_owned(), ..Schedule::default() };
+            out.schedule_part(head, Part { layers: vec![layer], overrides: shifts.clone() });
+            name
         });
-        Some(service.clone().unwrap_or_else(|| out.spare()))
+        vec![Target { user: None, schedule: Some(name.clone()) }]
     }
-}
 
-fn targets(out: &Builder, whom: &Value) -> Vec<Target> {
-    if whom["type"] == "schedule" {
-        out.schedule_targets(&id(whom))
-    } else {
-        out.user_targets([text(&whom["id"])])
+    fn escalation(&mut self, out: &mut Builder, escalation: &Field) -> Option<Service> {
+        let (name, repeat) = (text(&escalation["name"]), &escalation["repeat"]);
+        let (steps, count) = (self.steps(out, name, escalation, 0), number(&repeat["count"]));
+        let others = ["closeAlertAfterAll", "resetRecipientStates"].map(|switch| repeat[switch] == true);
+        if others.contains(&true) || count > u64::from(REPEATS_MAX) {
+            out.skip(name, "more than 9 repeats of an escalation, repeats after an acknowledgement, and closing after the last");
+        }
+        let head = Policy {
+            name: name.to_owned(),
+            description: description(escalation),
+            num_loops: u8::try_from(count).unwrap_or(u8::MAX).min(REPEATS_MAX),
+            teams: out.team_names(&id(&escalation["ownerTeam"])),
+            ..Policy::default()
+        };
+        // A repeat begins with the delay of the first rule, which here comes only once.
+        let first = steps.iter().map(|step| step.after).min().unwrap_or_default();
+        let wait = number(&repeat["waitInterval"]).saturating_mul(60).saturating_add(first).max(WAIT_MIN);
+        out.policy(head, steps, if count > 0 { wait } else { 0 })
     }
-}
 
-pub(super) fn default_route(team: &Value) -> &Value {
-    items(&team["routes"]).find(|it| it["isDefault"] == true).map_or(&Value::Null, |it| &it["notify"])
-}
-
-/// Its delays count from its start, not from the rule before.
-fn escalation(out: &mut Builder, account: &Account, escalation: &Value) -> Option<Service> {
-    let (name, repeat, mut steps) = (text(&escalation["name"]), &escalation["repeat"], Vec::new());
-    for rule in items(&escalation["rules"]) {
-        let (whom, how) = (&rule["recipient"], text(&rule["notifyType"]));
-        let team = account.teams.iter().find(|it| whom["type"] == "team" && it["id"] == whom["id"]);
-        let targets = match (team, how) {
-            (None, _) => targets(out, whom),
-            (Some(team), "default") => {
+    /// Its delays count from its start, not from the rule before.
+    fn steps(&mut self, out: &mut Builder, name: &str, escalation: &Field, depth: usize) -> Vec<Step> {
+        let (account, mut steps) = (self.account, Vec::new());
+        for rule in items(&escalation["rules"]) {
+            let (whom, how, after) = (&rule["recipient"], &rule["notifyType"], delay(&rule["delay"]));
+            if rule["condition"] != "if-not-acked" && rule["condition"] == "if-not-closed" {
+                out.skip(name, "escalating after an acknowledgement");
+            }
+            whom["type"].one_of(&[("team", ()), ("schedule", ()), ("user", ())]);
+            let is_default = how == "default" || how.is_default();
+            if how == "next" || how == "previous" {
                 out.skip(
                     name,
-                    "escalation to a team's routing; here the first of its default route are paged",
+                    "paging the next or previous user of a schedule; here whoever is on call is paged",
                 );
-                let route = default_route(team);
-                let first = account.escalations.iter().find(|it| it["id"] == route["id"]);
-                targets(out, first.map_or(route, |it| &it["rules"][0]["recipient"]))
             }
-            (Some(team), _) => {
-                out.skip(name, "escalation to a team's members; here these are the members of today");
-                let is_meant = |it: &&Value| how != if it["role"] == "admin" { "users" } else { "admins" };
-                out.user_targets(items(&team["members"]).filter(is_meant).map(|it| text(&it["user"]["id"])))
-            }
-        };
-        for (has, why) in [
-            (
-                how == "next" || how == "previous",
-                "paging the next or previous user of a schedule; here whoever is on call is paged",
-            ),
-            (rule["condition"] == "if-not-closed", "escalating after an acknowledgement"),
-            (
-                repeat["closeAlertAfterAll"] == true || number(&repeat["count"]) > 9,
-                "more than 9 repeats of an escalation, and closing after the last",
-            ),
-        ] {
-            if has {
-                out.skip(name, why);
-            }
+            let targets = match find(&account["teams"], whom).filter(|_| whom["type"] == "team") {
+                None => self.targets(out, whom),
+                Some(team) if is_default => {
+                    out.skip(name, "escalation to a team's routing; here its default route is paged, once");
+                    let route = default_route(team);
+                    let inner = route.and_then(|route| find(&account["escalations"], route));
+                    if let Some(inner) = inner.filter(|_| depth < DEPTH_MAX) {
+                        let inner = self.steps(out, name, inner, depth + 1).into_iter();
+                        steps.extend(
+                            inner.map(|step| Step { after: step.after.saturating_add(after), ..step }),
+                        );
+                        continue;
+                    }
+                    route.map(|route| self.targets(out, route)).unwrap_or_default()
+                }
+                Some(team) => {
+                    out.skip(name, "escalation to a team's members; here these are the members of today");
+                    members(team, how).into_iter().flat_map(|user| self.targets(out, user)).collect()
+                }
+            };
+            steps.push(Step { after, targets, round_robin: how == "random" });
         }
-        steps.push(Step { after: delay(&rule["delay"]), targets, round_robin: how == "random" });
+        steps
     }
-    let head = Policy {
-        name: name.to_owned(),
-        description: given(&escalation["description"]),
-        num_loops: number(&repeat["count"]).min(9) as u8,
-        teams: out.team_names(&id(&escalation["ownerTeam"])),
-        ..Policy::default()
-    };
-    out.policy(head, steps, number(&repeat["waitInterval"]).saturating_mul(60))
+}
+
+/// The users of a team that a rule of an escalation means by `how`.
+pub(super) fn members<'a>(team: &'a Field, how: &Field) -> Vec<&'a Field> {
+    let wants_admins = how.one_of(&[("admins", Some(true)), ("users", Some(false)), ("all", None)]).flatten();
+    let is_meant = |member: &&Field| wants_admins.is_none_or(|wanted| (member["role"] == "admin") == wanted);
+    items(&team["members"]).filter(is_meant).map(|member| &member["user"]).collect()
+}
+
+/// Schedules have them from their timelines, as far as these go.
+fn forwardings(out: &mut Builder, account: &Field) -> BTreeMap<String, Vec<Shift>> {
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    let span = |rule: &Field| Some((time(&rule["startDate"])?, time(&rule["endDate"])?));
+    for rule in items(&account["forwardings"]) {
+        rule.ignore(&["alias"]);
+        let (from, now) = (text(&rule["fromUser"]["username"]), out.now);
+        let (Some((start, end)), Some(user)) = (span(rule), out.emails.get(&id(&rule["toUser"])).cloned())
+        else {
+            out.skip(from, "forwarding rules without an end, or to somebody who is not imported");
+            continue;
+        };
+        if end <= now {
+            continue;
+        }
+        out.skip(
+            from,
+            "forwarding of alerts that name the user themselves; policies and schedules do forward",
+        );
+        if end > out.shifts_until {
+            let until = out.shifts_until.to_iso();
+            out.skip(
+                from,
+                &format!("forwarding of shifts after {until}; add overrides, or import again before then"),
+            );
+        }
+        let mut further =
+            items(&account["forwardings"]).filter(|next| id(&next["fromUser"]) == id(&rule["toUser"]));
+        if further.any(|next| span(next).is_some_and(|next| next.0 < end && start < next.1)) {
+            out.skip(from, "forwarding to a user who forwards, too; here policies page that user");
+        }
+        all.entry(id(&rule["fromUser"])).or_default().push(Shift { start, end, user });
+    }
+    all
 }

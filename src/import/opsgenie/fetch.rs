@@ -6,30 +6,20 @@ use pd_base::time::Timestamp;
 use pd_client::{Client, Error, Request};
 use serde_json::Value;
 
-use crate::json::{id, items};
+use super::integrations::API_TYPES;
+use crate::field::Field;
+use crate::json::{id, items, number, text, time};
+use crate::routing::{ALERTS_FOR, ALERTS_MAX};
 
+const PAGE: usize = 100;
 const LIST_MAX: usize = 50_000;
 /// A timeline begins with its month, so this gives at least four more.
 const TIMELINE_MONTHS: &str = "5";
 
-/// An account as the API returned it. The parts that need requests of their own are within their objects.
-#[derive(Debug, Default)]
-pub struct Account {
-    /// With `contacts` and `rules`.
-    pub(super) users: Vec<Value>,
-    /// With `routes` and `policies`.
-    pub(super) teams: Vec<Value>,
-    /// With `timeline` and `overrides`.
-    pub(super) schedules: Vec<Value>,
-    pub(super) escalations: Vec<Value>,
-    /// With `actions`.
-    pub(super) integrations: Vec<Value>,
-    pub(super) heartbeats: Vec<Value>,
-    pub(super) maintenance: Vec<Value>,
-    pub(super) alert_policies: Vec<Value>,
-    /// What the account's plan or the key does not allow to read.
-    pub(super) refused: BTreeSet<&'static str>,
-}
+/// An account as the API returned it, with a field for each list, and `refused` for what the key may not read. The parts
+/// that need requests of their own are within their objects.
+#[derive(Debug)]
+pub struct Account(pub(super) Field);
 
 /// `progress` gets what is being read, how much of it is done, and the total.
 ///
@@ -40,7 +30,8 @@ pub async fn fetch(
     now: Timestamp,
     progress: impl Fn(&'static str, u64, u64),
 ) -> Result<Account, Error> {
-    let (api, mut account) = (Api(client), Account::default());
+    let (api, mut refused) = (Api(client), Refused::default());
+    let [mut users, mut teams, mut schedules, mut integrations] = [const { Vec::new() }; 4];
     let progress = &progress;
     let counted = |what, all: Vec<Value>| {
         let total = all.len() as u64;
@@ -54,22 +45,22 @@ pub async fn fetch(
         user["contacts"] = api.part(&format!("{path}/contacts")).await?;
         let path = format!("{path}/notification-rules");
         let rules = api.part(&path).await?;
-        let pages = items(&rules).filter(|it| it["actionType"] == "create-alert" && it["enabled"] != false);
+        let (pages, others): (Vec<_>, Vec<_>) = items(&rules)
+            .filter(|it| it["enabled"] != false)
+            .partition(|it| it["actionType"] == "create-alert");
         user["rules"] = api.each(pages, |id| format!("{path}/{id}")).await?.into();
-        account.users.push(user);
+        user["otherRules"] = others.into_iter().cloned().collect();
+        users.push(user);
     }
     for team in counted("teams", api.list("/v2/teams").await?) {
         let team = id(&team);
         let mut whole @ Value::Object(_) = api.part(&format!("/v2/teams/{team}")).await? else { continue };
         whole["routes"] = api.part(&format!("/v2/teams/{team}/routing-rules")).await?;
-        let policies = account
-            .optional("policies", api.list(&format!("/v2/policies/notification?teamId={team}")).await)?;
-        whole["policies"] =
-            api.each(&policies, |id| format!("/v2/policies/{id}?teamId={team}")).await?.into();
-        let rewriting =
-            account.optional("policies", api.list(&format!("/v2/policies/alert?teamId={team}")).await)?;
-        account.alert_policies.extend(rewriting);
-        account.teams.push(whole);
+        for (field, kind) in [("policies", "notification"), ("alertPolicies", "alert")] {
+            whole[field] =
+                refused.optional("policies", api.policies(kind, &format!("?teamId={team}")).await)?;
+        }
+        teams.push(whole);
     }
     for mut schedule in counted("schedules", api.list("/v2/schedules?expand=rotation").await?) {
         let path = format!("/v2/schedules/{}", id(&schedule));
@@ -80,35 +71,49 @@ pub async fn fetch(
                 now.to_iso()
             ))
             .await?;
-        account.schedules.push(schedule);
+        schedules.push(schedule);
     }
-    account.escalations = api.list("/v2/escalations").await?;
     for mut it in counted("integrations", api.list("/v2/integrations").await?) {
         // The details of a webhook have its secrets, and it brings no alerts.
         if it["type"] != "Webhook" {
             let path = format!("/v2/integrations/{}", id(&it));
-            it["details"] = account.optional("details of integrations", api.part(&path).await)?;
+            it["details"] = refused.optional("details of integrations", api.part(&path).await)?;
             it["actions"] =
-                account.optional("actions of integrations", api.part(&format!("{path}/actions")).await)?;
+                refused.optional("actions of integrations", api.part(&format!("{path}/actions")).await)?;
         }
-        account.integrations.push(it);
+        integrations.push(it);
     }
-    let global = account.optional("policies", api.list("/v2/policies/alert").await)?;
-    account.alert_policies.extend(global);
-    account.heartbeats =
-        items(&account.optional("heartbeats", api.part("/v2/heartbeats").await)?["heartbeats"])
-            .cloned()
-            .collect();
-    let windows = account.optional("maintenance", api.list("/v1/maintenance?type=non-expired").await)?;
-    account.maintenance = api.each(&windows, |id| format!("/v1/maintenance/{id}")).await?;
-    Ok(account)
+    let windows = refused.optional("maintenance", api.list("/v1/maintenance?type=non-expired").await)?;
+    let alerts = refused.optional("alerts", api.alerts(now, progress).await)?;
+    let lists: [(&str, Value); 11] = [
+        ("users", users.into()),
+        ("teams", teams.into()),
+        ("schedules", schedules.into()),
+        ("integrations", integrations.into()),
+        ("alerts", alerts.into()),
+        ("escalations", api.list("/v2/escalations").await?.into()),
+        ("forwardings", refused.optional("forwarding rules", api.list("/v2/forwarding-rules").await)?.into()),
+        ("alertPolicies", refused.optional("policies", api.policies("alert", "").await)?),
+        (
+            "heartbeats",
+            refused.optional("heartbeats", api.part("/v2/heartbeats").await)?["heartbeats"].clone(),
+        ),
+        ("maintenance", api.each(&windows, |id| format!("/v1/maintenance/{id}")).await?.into()),
+        ("refused", refused.0.into_iter().collect()),
+    ];
+    Ok(Account(Value::from_iter(lists).into()))
 }
 
-impl Account {
+#[derive(Default)]
+struct Refused(BTreeSet<&'static str>);
+
+impl Refused {
     fn optional<T: Default>(&mut self, what: &'static str, result: Result<T, Error>) -> Result<T, Error> {
         match result {
+            // The account's plan has none.
+            Err(Error::Refused { status: 402, .. }) => Ok(T::default()),
             Err(Error::Auth { .. } | Error::Refused { .. } | Error::NotFound { .. }) => {
-                self.refused.insert(what);
+                self.0.insert(what);
                 Ok(T::default())
             }
             other => other,
@@ -146,13 +151,55 @@ impl Api<'_> {
         Ok(whole)
     }
 
+    /// Only the list has their order.
+    async fn policies(&self, kind: &str, query: &str) -> Result<Value, Error> {
+        let mut all = self.list(&format!("/v2/policies/{kind}{query}")).await?;
+        all.retain(|policy| policy["enabled"] != false);
+        all.sort_by_key(|policy| number(&policy["order"]));
+        Ok(self.each(&all, |id| format!("/v2/policies/{id}{query}")).await?.into())
+    }
+
+    /// The latest that came by the Alert API, with their `recipients`. Of others the body is not known.
+    async fn alerts(
+        &self,
+        now: Timestamp,
+        progress: impl Fn(&'static str, u64, u64),
+    ) -> Result<Vec<Value>, Error> {
+        let (mut listed, since) = (Vec::new(), Some(now.minus(ALERTS_FOR)));
+        for offset in (0..ALERTS_MAX).step_by(PAGE) {
+            let mut page = self
+                .list(&format!("/v2/alerts?sort=createdAt&order=desc&limit={PAGE}&offset={offset}"))
+                .await?;
+            page.retain(|alert| time(&alert["createdAt"]) >= since);
+            let is_last = page.len() < PAGE;
+            listed.extend(page);
+            if is_last {
+                break;
+            }
+        }
+        // New alerts move the others from page to page.
+        let mut seen = BTreeSet::new();
+        listed.retain(|alert| {
+            API_TYPES.contains(&text(&alert["integration"]["type"])) && seen.insert(id(alert))
+        });
+        let mut all = Vec::new();
+        for (done, alert) in (0..).zip(&listed) {
+            progress("alerts", done, listed.len() as u64);
+            let path = format!("/v2/alerts/{}", id(alert));
+            let mut whole @ Value::Object(_) = self.part(&path).await? else { continue };
+            whole["recipients"] = self.part(&format!("{path}/recipients")).await?;
+            all.push(whole);
+        }
+        Ok(all)
+    }
+
     /// Counts by itself: `next` is a URL, and the key goes to no other address than the one given.
     async fn users(&self) -> Result<Vec<Value>, Error> {
         let mut all = Vec::new();
         loop {
             let (before, page) = (
                 all.len(),
-                self.0.send(&Request::get(format!("/v2/users?limit=100&offset={}", all.len()))).await?,
+                self.0.send(&Request::get(format!("/v2/users?limit={PAGE}&offset={}", all.len()))).await?,
             );
             all.extend(items(&page.field("data")?).filter(|it| it.is_object()).cloned());
             if all.len() == before || page.json::<Value>()?["paging"]["next"].is_null() {

@@ -1,44 +1,94 @@
 //! Reads an account of Opsgenie, and translates it to configuration. [`fetch()`] sends the requests, the rest is pure.
+//!
+//! There an alert passes its integration's actions, the global alert policies and those of its team, which may all
+//! rewrite it (`rewrites`); then the team's notification policies and routing rules see the result (`teams`).
 
 mod conditions;
 mod escalations;
 mod fetch;
+mod history;
+mod integrations;
 mod keys;
 mod people;
+mod rewrites;
 mod schedules;
 mod services;
+mod teams;
+#[cfg(test)]
+mod tests;
 
 use pd_base::time::Timestamp;
-use serde_json::Value;
+use pd_domain::event::ellipsis;
+use pd_senders::opsgenie::responders::ID_MARK;
 
 pub use self::fetch::{Account, fetch};
 pub use self::keys::Keys;
 use crate::TranslatedAccount;
 use crate::builder::Builder;
-use crate::json::{number, text};
+use crate::field::{Field, given, id, items, number, text};
 use crate::layers::{DAY, HOUR};
 
-pub fn translate(account: &Account, keys: &Keys, now: Timestamp) -> TranslatedAccount {
+/// Leaves room for the id.
+const DESCRIPTION_CHARS_MAX: usize = 9_000;
+/// The lists of an account: their names in it, and in sentences, and the field that names an object.
+const LISTS: [(&str, &str, &str); 9] = [
+    ("users", "users", "username"),
+    ("teams", "teams", "name"),
+    ("schedules", "schedules", "name"),
+    ("escalations", "escalations", "name"),
+    ("forwardings", "forwarding rules", "id"),
+    ("integrations", "integrations", "name"),
+    ("alertPolicies", "alert policies", "name"),
+    ("heartbeats", "heartbeats", "name"),
+    ("maintenance", "maintenance", "description"),
+];
+/// Ids and names by which objects refer to others, and links.
+const MEANINGLESS: [&str; 8] =
+    ["*.id", "*.name", "*.username", "*._parent", "*._readOnly", "*.links", "*.order", "*.teamId"];
+
+pub fn translate(Account(account): &Account, keys: &Keys, now: Timestamp) -> TranslatedAccount {
     let mut out = Builder::new(now);
-    for what in &account.refused {
-        out.skip(what, "lists that the API refused");
+    LISTS.iter().for_each(|(list, ..)| account[*list].ignore(&MEANINGLESS));
+    for what in items(&account["refused"]) {
+        out.skip(text(what), "lists that the API refused");
     }
-    account.users.iter().for_each(|it| people::user(&mut out, it));
-    account.teams.iter().for_each(|it| people::team(&mut out, it));
-    account.schedules.iter().for_each(|it| schedules::schedule(&mut out, it));
-    services::services(&mut out, account, keys);
+    items(&account["users"]).for_each(|user| people::user(&mut out, user));
+    items(&account["teams"]).for_each(|team| people::team(&mut out, team));
+    schedules::schedules(&mut out, account);
+    let places = services::services(&mut out, account, keys);
+    history::alerts(&mut out, account, &places);
+    for (list, kind, name) in LISTS {
+        items(&account[list]).for_each(|object| out.list_unread(kind, text(&object[name]), object));
+    }
     out.finish()
 }
 
-fn in_seconds(amount: &Value, unit: &Value) -> u64 {
-    number(amount).saturating_mul(match text(unit) {
-        "seconds" => 1,
-        "hours" => HOUR,
-        "days" => DAY,
-        _ => 60,
-    })
+/// The object of a list that a reference names.
+fn find<'a>(list: &'a Field, reference: &Field) -> Option<&'a Field> {
+    let wanted = text(&reference["id"]);
+    items(list).find(|object| !wanted.is_empty() && object["id"] == wanted)
 }
 
-fn delay(value: &Value) -> u64 {
-    in_seconds(&value["timeAmount"], &value["timeUnit"])
+/// With the object's id, by which senders may name it as a responder.
+fn description(object: &Field) -> Option<String> {
+    let own =
+        given(&object["description"]).map(|own| format!("{}\n\n", ellipsis(&own, DESCRIPTION_CHARS_MAX)));
+    Some(format!("{}{ID_MARK}{}", own.unwrap_or_default(), id(object)))
+}
+
+fn in_seconds(amount: &Field, unit: &Field) -> u64 {
+    let unit = unit.one_of(&[("seconds", 1), ("minutes", 60), ("hours", HOUR), ("days", DAY)]);
+    number(amount).saturating_mul(unit.unwrap_or(60))
+}
+
+fn delay(duration: &Field) -> u64 {
+    in_seconds(&duration["timeAmount"], &duration["timeUnit"])
+}
+
+/// Those that are enabled, in their order. The others do nothing there either.
+fn enabled(list: &Field) -> Vec<&Field> {
+    let (mut on, off): (Vec<_>, Vec<_>) = items(list).partition(|rule| rule["enabled"] != false);
+    off.into_iter().for_each(Field::dismiss);
+    on.sort_by_key(|rule| number(&rule["order"]));
+    on
 }

@@ -2,17 +2,35 @@
 
 use pd_base::kind::Kind;
 use pd_wire::configuration::{Member, Team, User};
-use serde_json::Value;
 
-use super::delay;
+use super::conditions::{Filter, PRIORITIES, Part, Test, filter};
+use super::rewrites::{Alert, Change};
+use super::{delay, description, enabled};
 use crate::builder::{Builder, Notification};
-use crate::json::{given, id, items, number, text};
+use crate::field::{Field, given, id, items, text, time};
 
-pub(super) fn user(out: &mut Builder, user: &Value) {
+/// Of a user: what is only shown there, and what follows from the rest.
+const MEANINGLESS: [&str; 11] = [
+    "verified",
+    "createdAt",
+    "locale",
+    "skypeUsername",
+    "userAddress",
+    "tags",
+    "details",
+    "userContacts",
+    "contacts.applyOrder",
+    "contacts.status.disabledReason",
+    "rules.actionType",
+];
+
+pub(super) fn user(out: &mut Builder, user: &Field) {
     let email = text(&user["username"]);
     if user["blocked"] == true {
+        user.dismiss();
         return out.skip(email, "blocked users");
     }
+    user.ignore(&MEANINGLESS);
     let role = match &*text(&user["role"]["name"]).to_lowercase() {
         "owner" => "owner",
         "admin" => "admin",
@@ -24,67 +42,108 @@ pub(super) fn user(out: &mut Builder, user: &Value) {
             "limited_user"
         }
     };
+    if time(&user["mutedUntil"]).is_some_and(|until| until > out.now) {
+        out.skip(email, "muted users; here they are paged");
+    }
     if items(&user["contacts"]).any(|it| it["method"] == "mobile") {
         out.skip(email, "Opsgenie's app");
     }
-    let rules: Vec<_> = items(&user["rules"]).collect();
-    let is_special =
-        |it: &Value| it["timeRestriction"].is_object() || conditions(it).any(|it| !is_priority(it));
-    if rules.iter().any(|it| is_special(it) || it["repeat"]["enabled"] == true) {
-        out.skip(email, "hours, repeats and conditions of notification rules");
+    if !enabled(&user["otherRules"]).is_empty() {
+        out.skip(email, "notification rules for other things than new alerts; see `pd user rule add`");
     }
-    let mut steps = Vec::new();
-    for (urgency, priority) in [("high", "P1"), ("low", "P5")] {
-        let fits = |it: &&&Value| {
-            is_special(it)
-                || conditions(it).next().is_none()
-                || conditions(it).any(|it| (it["expectedValue"] == priority) != (it["not"] == true))
-        };
-        let rule = rules.iter().filter(fits).min_by_key(|it| (is_special(it), number(&it["order"])));
-        for step in rule.into_iter().flat_map(|it| items(&it["steps"])).filter(|it| it["enabled"] != false) {
-            steps.extend(contact(&step["contact"]).map(|(channel, address)| Notification {
-                urgency,
-                after: delay(&step["sendAfter"]),
-                channel,
-                address,
-            }));
-        }
-    }
-    let contacts =
-        items(&user["contacts"]).filter(|it| it["status"]["enabled"] != false).filter_map(contact).collect();
+    user["otherRules"].dismiss();
+    let contacts = items(&user["contacts"]).map(|it| (contact(it), it["status"]["enabled"] != false));
+    let contacts = contacts.filter_map(|(contact, is_enabled)| contact.filter(|_| is_enabled)).collect();
     let head = User {
         email: email.to_owned(),
         name: text(&user["fullName"]).to_owned(),
         role: Some(role.to_owned()),
         time_zone: given(&user["timeZone"]),
+        description: description(user),
         ..User::default()
     };
+    let steps = notifications(out, email, &user["rules"]);
     out.user(id(user), head, contacts, steps);
 }
 
-fn conditions(rule: &Value) -> impl Iterator<Item = &Value> {
-    items(&rule["criteria"]["conditions"]).filter(|_| rule["criteria"]["type"] != "match-all")
+/// A notification rule for new alerts.
+struct Rule {
+    /// `None`: it was not understood.
+    filter: Option<Filter>,
+    /// Delays with channels and addresses.
+    steps: Vec<(u64, (&'static str, String))>,
 }
 
-fn is_priority(condition: &Value) -> bool {
-    condition["field"] == "priority" && condition["operation"] == "equals"
+/// Those for P1 are for high urgency, those for P5 for low.
+fn notifications(out: &mut Builder, email: &str, rules: &Field) -> Vec<Notification> {
+    let mut all = Vec::new();
+    for rule in enabled(rules) {
+        if rule["repeat"]["enabled"] == true {
+            out.skip(email, "repeats of notification rules");
+        }
+        rule.ignore(&["repeat.loopAfter"]);
+        let step = |step: &Field| Some(delay(&step["sendAfter"])).zip(contact(&step["contact"]));
+        all.push(Rule {
+            filter: filter(rule, "criteria").ok(),
+            steps: enabled(&rule["steps"]).into_iter().filter_map(step).collect(),
+        });
+    }
+    let fitting = PRIORITIES.map(|priority| fitting(&all, priority));
+    if fitting.iter().any(|places| places.len() > 1) {
+        out.skip(email, "hours and conditions of notification rules; here all rules that may fit apply");
+    }
+    if fitting.iter().any(|places| *places != fitting[0]) {
+        out.skip(
+            email,
+            "notification rules that depend on the priority; here those for P1 apply to all alerts",
+        );
+    }
+    let of_urgency = |(urgency, places): (&'static str, &Vec<usize>)| {
+        let steps = places.iter().filter_map(|place| all.get(*place)).flat_map(|rule| rule.steps.clone());
+        Vec::from_iter(steps.map(|(after, (channel, address))| Notification {
+            urgency,
+            after,
+            channel,
+            address,
+        }))
+    };
+    [("high", &fitting[0]), ("low", &fitting[4])].into_iter().flat_map(of_urgency).collect()
+}
+
+/// The places of the rules that may be the first to fit an alert of this priority. The place after the last is no rule.
+fn fitting(rules: &[Rule], priority: &str) -> Vec<usize> {
+    let alert = Alert::only(Change {
+        sets: [(Part::Priority, Some(priority.to_owned()))].into(),
+        ..Change::default()
+    });
+    let tests =
+        rules.iter().map(|rule| rule.filter.as_ref().map_or(Test::UNKNOWN, |filter| alert.test(filter)));
+    let mut places = Vec::new();
+    for (place, test) in tests.chain([Test::ALWAYS]).enumerate().filter(|(_, test)| *test != Test::NEVER) {
+        places.push(place);
+        if test == Test::ALWAYS {
+            break;
+        }
+    }
+    places
 }
 
 /// Numbers are written `49-3012345`.
-fn contact(it: &Value) -> Option<(&'static str, String)> {
-    let number = || format!("+{}", text(&it["to"]).replace(['-', '+'], ""));
-    match text(&it["method"]) {
-        "email" => Some(("email", text(&it["to"]).to_owned())),
-        "sms" => Some(("sms", number())),
-        "voice" => Some(("phone", number())),
-        _ => None,
-    }
+fn contact(it: &Field) -> Option<(&'static str, String)> {
+    let to = text(&it["to"]);
+    let channels =
+        [("email", Some("email")), ("sms", Some("sms")), ("voice", Some("phone")), ("mobile", None)];
+    let channel = it["method"].one_of(&channels).flatten()?;
+    Some((
+        channel,
+        if channel == "email" { to.to_owned() } else { format!("+{}", to.replace(['-', '+'], "")) },
+    ))
 }
 
-pub(super) fn team(out: &mut Builder, team: &Value) {
+pub(super) fn team(out: &mut Builder, team: &Field) {
     let name = out.unique_name(Kind::Team, text(&team["name"]));
-    let member = |it: &Value| {
-        let role = if it["role"] == "admin" { "manager" } else { "responder" };
+    let member = |it: &Field| {
+        let role = it["role"].one_of(&[("admin", "manager"), ("user", "responder")]).unwrap_or("responder");
         Some(Member { user: out.emails.get(&id(&it["user"]))?.clone(), role: Some(role.to_owned()) })
     };
     let members = Some(items(&team["members"]).filter_map(member).collect());

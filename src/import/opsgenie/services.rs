@@ -1,180 +1,170 @@
-//! Makes a service of each team, with its routing, policies, integrations, heartbeats and maintenance.
+//! Puts integrations and heartbeats on the services of their teams, and translates maintenance.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use pd_base::integration::IntegrationKind;
-use pd_base::integration::settings::Settings;
 use pd_base::kind::Kind;
-use pd_wire::configuration::{Heartbeat, Integration, Rule, Window};
-use serde_json::{Value, json};
+use pd_wire::configuration::{Heartbeat, Rule, Service, Window};
 
-use super::conditions::condition;
-use super::escalations::{Escalations, default_route};
-use super::{Account, Keys, delay, in_seconds};
-use crate::builder::{Builder, Route};
-use crate::json::{given, id, items, literal, text, time};
+use super::conditions::{DEFAULT_PRIORITY, Part, Test};
+use super::escalations::Escalations;
+use super::integrations::{Source, source};
+use super::rewrites::{self, Alert, Change, Rewrite};
+use super::teams::{Flow, one_team};
+use super::{Keys, description, in_seconds};
+use crate::builder::Builder;
+use crate::field::{Field, given, id, items, text, time};
 use crate::layers::{DAY, length};
 
-/// Types of integrations whose senders use the Alert API.
-const API_TYPES: [&str; 5] = ["API", "Prometheus", "Grafana", "GrafanaV2", "Zabbix"];
-/// Types that only send from Opsgenie.
-const OUTGOING_TYPES: [&str; 5] = ["Webhook", "Slack", "SlackApp", "MSTeams", "MSTeamsV2"];
+/// The names of each integration's service and of itself, by its id.
+pub(super) type Places = BTreeMap<String, (String, String)>;
 
-pub(super) fn services(out: &mut Builder, account: &Account, keys: &Keys) {
-    let mut escalations = Escalations::new(out, account);
-    let mut owners: BTreeMap<_, _> =
-        account.teams.iter().map(|it| (id(it), team(out, &mut escalations, it))).collect();
-    // The service of what belongs to this team, or pages this responder.
-    let mut service_of = |out: &mut Builder, name: &str, whom: &Value| {
-        if id(whom).is_empty() {
+/// The services so far, by the id of the team or other responder that they page.
+struct Owners<'a> {
+    escalations: Escalations<'a>,
+    sources: &'a [Source<'a>],
+    global_policies: Vec<Rewrite>,
+    flows: BTreeMap<String, (usize, Flow)>,
+}
+
+pub(super) fn services(out: &mut Builder, account: &Field, keys: &Keys) -> Places {
+    let (escalations, mut unused) = (Escalations::new(out, account), keys.0.clone());
+    let sources: Vec<_> =
+        items(&account["integrations"]).filter_map(|it| source(out, account, it, &mut unused)).collect();
+    unused.keys().for_each(|name| out.skip(name, "keys for which no integration has that name"));
+    let global_policies = rewrites::policies(out, account, &account["alertPolicies"]);
+    let mut owners = Owners { escalations, sources: &sources, global_policies, flows: BTreeMap::new() };
+    for team in items(&account["teams"]) {
+        let flow = Flow::of_team(out, account, &mut owners.escalations, team);
+        let index = owners.add(out, id(team), flow, true);
+        out.service_at(index).description = description(team);
+    }
+    let mut places = Places::new();
+    for source in &sources {
+        let name = &source.integration.name;
+        let index = owners.service(out, name, &source.owner, source.responder);
+        let service = out.service_at(index);
+        service.integrations.get_or_insert_default().push(source.integration.clone());
+        places.insert(source.id.clone(), (service.name.clone(), name.clone()));
+    }
+    items(&account["heartbeats"]).for_each(|it| heartbeat(out, &mut owners, it));
+    sources.iter().rev().for_each(|source| silence(out, source));
+    items(&account["maintenance"]).for_each(|it| window(out, it, &places));
+    places
+}
+
+impl Owners<'_> {
+    fn add(&mut self, out: &mut Builder, owner: String, flow: Flow, is_team: bool) -> usize {
+        let mut alert = Alert::default();
+        let sources =
+            self.sources.iter().filter(|source| source.owner == owner || (is_team && source.is_open));
+        sources.clone().for_each(|source| alert.merge(&source.alert));
+        alert.pass(&Test::ALWAYS, &self.global_policies);
+        let scope = if sources.clone().any(|source| source.is_open) { one_team() } else { Test::ALWAYS };
+        let index = flow.services(out, alert, &scope);
+        self.flows.insert(owner, (index, flow));
+        index
+    }
+
+    /// The service of what belongs to this team, or pages this responder.
+    fn service(&mut self, out: &mut Builder, name: &str, owner: &str, responder: Option<&Field>) -> usize {
+        if owner.is_empty() {
             out.skip(name, "integrations and heartbeats without a team; alerts that name no responder page an administrator");
         }
-        *owners.entry(id(whom)).or_insert_with(|| {
-            let paging = escalations.paging(out, whom).unwrap_or_else(|| out.spare());
-            out.service(&paging.escalation_policy.clone(), Some(paging), Vec::new())
-        })
-    };
-    let (mut unused, mut places) = (keys.0.clone(), BTreeMap::new());
-    for it in &account.integrations {
-        let Some(new) = integration(out, it, &mut unused) else { continue };
-        let responders = &it["details"]["responders"];
-        if responders[1].is_object() {
-            out.skip(&new.name, "responders of an integration after the first");
+        if let Some((index, _)) = self.flows.get(owner) {
+            return *index;
         }
-        let owner = given(&it["teamId"]).map_or_else(|| responders[0].clone(), |id| json!({"id": id}));
-        let index = service_of(out, &new.name, &owner);
-        if it["details"]["suppressNotifications"] == true {
-            let (name, when) = (
-                out.unique_name(Kind::EventRule, &new.name),
-                Some(format!("integration == {}", literal(&new.name))),
+        let paging = responder.and_then(|responder| self.escalations.paging(out, responder));
+        if responder.is_none() && !owner.is_empty() {
+            out.skip(
+                name,
+                "integrations and heartbeats of a team that the API did not give; they page an administrator",
             );
-            out.service_at(index)
-                .event_rules
-                .get_or_insert_default()
-                .insert(0, Rule { name, when, suppress: true, ..Rule::default() });
         }
-        places.insert(id(it), (index, new.name.clone()));
-        out.service_at(index).integrations.get_or_insert_default().push(new);
-    }
-    unused.keys().for_each(|name| out.skip(name, "keys for which no integration has that name"));
-    for it in &account.heartbeats {
-        let name = text(&it["name"]).to_owned();
-        let index = service_of(out, &name, &it["ownerTeam"]);
-        let period = Some(length(in_seconds(&it["interval"], &it["intervalUnit"]).clamp(60, 366 * DAY)));
-        let new = Heartbeat {
-            name,
-            service: out.service_at(index).name.clone(),
-            period,
-            paused: Some(it["enabled"] == false),
-            ..Heartbeat::default()
-        };
-        out.file.heartbeats.get_or_insert_default().push(new);
-    }
-    account.maintenance.iter().for_each(|it| window(out, it, &places));
-    for it in account.alert_policies.iter().filter(|it| it["enabled"] != false) {
-        out.skip(text(&it["name"]), "policies that rewrite alerts; `pd rule add --set` does that here");
+        let flow = Flow::of_responder(paging.unwrap_or_else(|| out.spare()));
+        self.add(out, owner.to_owned(), flow, false)
     }
 }
 
-fn team(out: &mut Builder, escalations: &mut Escalations, team: &Value) -> usize {
-    let routes = items(&team["routes"]).filter(|it| it["isDefault"] != true);
-    let routes = routes
-        .map(|it| Route {
-            name: text(&it["name"]).to_owned(),
-            condition: condition(it, &it["criteria"]),
-            to: escalations.paging(out, &it["notify"]),
-        })
-        .collect();
-    let default = escalations.paging(out, default_route(team));
-    let index = out.service(text(&team["name"]), default, routes);
-    // The first policy that fits wins, so those after one that is left out could silence too much.
-    let mut is_whole = true;
-    for it in items(&team["policies"]).filter(|it| it["enabled"] != false) {
-        let name = text(&it["name"]);
-        let Some(when) = condition(it, &it["filter"]).ok().filter(|_| is_whole) else {
-            out.skip(name, "notification policies with hours or regular expressions, and those after them");
-            is_whole = false;
-            continue;
-        };
-        let pause =
-            Some(delay(&it["delayAction"]["duration"])).filter(|it| (1..=DAY).contains(it)).map(length);
-        let close = Some(delay(&it["autoCloseAction"]["duration"]))
-            .filter(|it| *it > 0 && when == "true")
-            .map(length);
-        let actions = ["delayAction", "autoCloseAction", "autoRestartAction", "deduplicationAction"];
-        if actions.iter().filter(|name| it[**name].is_object()).count() > pause.iter().chain(&close).count() {
-            out.skip(name, "actions of notification policies other than to suppress, to delay for a time, and to close all");
+/// Before all routes, so that it holds wherever an alert would go.
+fn silence(out: &mut Builder, source: &Source<'_>) {
+    let (name, Some(when)) = (&source.integration.name, source.silenced.text()) else { return };
+    match out.checked_global(when) {
+        Ok(when) => {
+            let name = out.unique_name(Kind::EventRule, name);
+            let rule = Rule { name, when: Some(when), suppress: true, stop: true, ..Rule::default() };
+            out.file.event_rules.get_or_insert_default().insert(0, rule);
         }
-        let rule = Rule {
-            name: out.unique_name(Kind::EventRule, name),
-            when: Some(when),
-            stop: true,
-            suppress: it["suppress"] == true,
-            pause,
-            ..Rule::default()
-        };
-        let names = out.with_routed(index);
-        for service in out.file.services.iter_mut().flatten().filter(|it| names.contains(&it.name)) {
-            service.event_rules.get_or_insert_default().push(rule.clone());
-            service.auto_resolve_timeout = service.auto_resolve_timeout.take().or(close.clone());
-        }
+        Err(why) => out
+            .skip(name, &format!("integrations that suppress or ignore alerts, with {why}; here these page")),
     }
-    index
 }
 
-fn integration(out: &mut Builder, it: &Value, keys: &mut BTreeMap<String, String>) -> Option<Integration> {
-    let (name, given_kind) = (text(&it["name"]).trim(), text(&it["type"]));
-    let key = keys.remove(&name.to_lowercase());
-    if it["enabled"] == false || OUTGOING_TYPES.contains(&given_kind) {
-        out.skip(name, "integrations that are disabled or only send; see `pd channel` and `pd webhook`");
-        return None;
+/// It gets the service to which its alert would be routed.
+fn heartbeat(out: &mut Builder, owners: &mut Owners<'_>, it: &Field) {
+    let (name, owner) = (text(&it["name"]).to_owned(), id(&it["ownerTeam"]));
+    let index = owners.service(out, &name, &owner, None);
+    let (message, usual) = (given(&it["alertMessage"]), format!("{name} is expired"));
+    let priority = given(&it["alertPriority"]).unwrap_or_else(|| DEFAULT_PRIORITY.to_owned());
+    let tags: Vec<_> = items(&it["alertTags"]).map(|tag| text(tag).to_lowercase()).collect();
+    if message.as_ref().is_some_and(|message| *message != usual)
+        || priority != DEFAULT_PRIORITY
+        || !tags.is_empty()
+    {
+        out.skip(
+            &name,
+            "messages, tags and priorities of heartbeats; here they have only decided the service",
+        );
     }
-    if items(&it["actions"]["ignore"]).next().is_some() || it["actions"]["create"][1].is_object() {
-        out.skip(name, "filters of integrations; `pd rule add` does that here");
+    it.ignore(&["description", "expired", "lastPingTime"]);
+    let sets = [(Part::Priority, Some(priority)), (Part::Text("summary"), message.or(Some(usual)))].into();
+    let mut alert = Alert::only(Change { sets, tags, clears_tags: true, ..Change::default() });
+    alert.pass(&Test::ALWAYS, &owners.global_policies);
+    let (to, is_same) = owners.flows.get(&owner).map_or((None, true), |(_, flow)| flow.of_heartbeat(alert));
+    if !is_same {
+        out.skip(
+            &name,
+            "heartbeats that a policy, a route to nobody or one that is left out may affect; here they page",
+        );
     }
-    let kind = if API_TYPES.contains(&given_kind) {
-        IntegrationKind::Opsgenie
-    } else {
-        given_kind.parse().unwrap_or(IntegrationKind::Webhook)
-    };
-    if kind != IntegrationKind::Opsgenie || key.is_none() {
-        out.skip(name, "senders that need a new key or URL, which `pd integration show` prints");
+    let (to, own) = (to.unwrap_or_else(|| out.spare()), out.service_at(index).clone());
+    let is_like = own.escalation_policy == to.escalation_policy
+        && own.auto_resolve_timeout.is_none()
+        && own.auto_pause.as_ref().is_none_or(|_| own.auto_pause == to.auto_pause);
+    let mut service = own.name;
+    if !is_like {
+        service = out.unique_name(Kind::Service, &format!("{service} / {name}"));
+        out.file.services.get_or_insert_default().push(Service { name: service.clone(), ..to });
     }
-    let address =
-        given(&it["details"]["emailAddress"]).unwrap_or_else(|| format!("{}@opsgenie.invalid", id(it)));
-    let settings = (kind == IntegrationKind::Email)
-        .then(|| Settings { integration_email: Some(address), ..Settings::default() });
-    Some(Integration {
-        name: name.to_owned(),
-        kind: Some(kind.name().to_owned()),
-        key,
-        secret: None,
-        settings,
-    })
+    let period = Some(length(in_seconds(&it["interval"], &it["intervalUnit"]).clamp(60, 366 * DAY)));
+    let new =
+        Heartbeat { name, service, period, paused: Some(it["enabled"] == false), ..Heartbeat::default() };
+    out.file.heartbeats.get_or_insert_default().push(new);
 }
 
-/// It covers only the alerts of its integrations, not all of their services.
-fn window(out: &mut Builder, it: &Value, places: &BTreeMap<String, (usize, String)>) {
+/// It covers only the alerts of its integrations, on whichever service.
+fn window(out: &mut Builder, it: &Field, places: &Places) {
     let description = given(&it["description"]).unwrap_or_else(|| id(it));
     let (start, end) = (time(&it["time"]["startDate"]), time(&it["time"]["endDate"]));
     if it["status"] == "cancelled" || end.is_some_and(|end| end <= out.now) {
-        return;
+        return it.dismiss();
     }
-    let found: Vec<_> = items(&it["rules"]).filter_map(|rule| places.get(&id(&rule["entity"]))).collect();
-    if end.is_none() || found.len() < items(&it["rules"]).count() {
+    let disabling = items(&it["rules"]).filter(|rule| rule["state"] != "enabled");
+    let tests: Vec<_> =
+        disabling.filter_map(|rule| Some(Test::integration(&places.get(&id(&rule["entity"]))?.1))).collect();
+    if end.is_none() || tests.len() < items(&it["rules"]).count() {
         out.skip(&description, "maintenance of policies, or without an end");
     }
-    let Some(end) = end.filter(|_| !found.is_empty()) else { return };
-    let services: BTreeSet<_> = found.iter().flat_map(|(index, _)| out.with_routed(*index)).collect();
-    let when: Vec<_> = found.iter().map(|(_, name)| format!("integration == {}", literal(name))).collect();
-    let start = start.filter(|start| *start > out.now).map(|it| it.to_iso());
-    let window = Window {
-        description,
-        services: Vec::from_iter(services),
-        when: Some(when.join(" or ")),
-        start,
-        end: Some(end.to_iso()),
-        weekly: None,
+    it.ignore(&["status", "time.type", "rules.state", "rules.entity"]);
+    let when = tests.iter().fold(Test::NEVER, |all, test| all.or(test)).text();
+    let (Some(end), Some(when)) = (end, when) else { return };
+    let Some(when) = crate::routes::checked(when).ok().filter(|_| it.is_understood()) else {
+        return out.skip(
+            &description,
+            "maintenance of too many integrations, or with fields that the import does not understand",
+        );
     };
+    let start = start.filter(|start| *start > out.now).map(|start| start.to_iso());
+    let window =
+        Window { description, when: Some(when), start, end: Some(end.to_iso()), ..Window::default() };
     out.file.maintenance_windows.get_or_insert_default().push(window);
 }

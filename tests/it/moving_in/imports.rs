@@ -37,13 +37,23 @@ fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
     run(
         &rig,
         &format!(
-            "printf 'API 0 = {}\napi 1 = {}\napi 2 = {}' > keys; pd rule add mine --if false --drop",
+            "printf 'API 0 = {}\napi 1 = {}\napi 2 = {}\nDefault API = {}' > keys; pd rule add mine --if false --drop",
             key(0),
             key(1),
-            key(2)
+            key(2),
+            key(3)
         ),
     );
     let command = import("opsgenie", &source, "--keys keys");
+    let routing = [
+        "routing is the same for 1 of the latest 2 alerts",
+        "1 alert of `api 1`, such as `db-1`: user3@example.org there, policy `Not routed` with high urgency here",
+    ];
+    let planned = ends(&rig, PARTLY, &format!("{command} --dry-run"));
+    has(&planned, &routing);
+    has(&planned, &[PROVED]);
+    assert!(!planned.contains("does not understand"), "{planned}");
+    assert_eq!(rig.list("/users", "users").len(), 1);
     has(&ends(&rig, PARTLY, &command), &[PROVED, "Opsgenie's app", "END after", "`team 1 / pattern`"]);
     has(&ends(&rig, PARTLY, &command), &[PROVED, "nothing to do", "\n0 overrides created"]);
     let levels = json!([
@@ -64,6 +74,25 @@ fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
         // Its route is not carried over, so the silence after it is not either.
         (1, json!({"message": "db-1"}), "team 1", false),
         (2, json!({"message": "in maintenance"}), "team 2", true),
+        (
+            0,
+            json!({"message": "own key", "responders": [{"type": "team", "name": "team 1"}]}),
+            "team 0",
+            false,
+        ),
+        (
+            3,
+            json!({"message": "by id", "priority": "P1", "responders": [{"type": "team", "id": "t0"}]}),
+            "team 0 / urgent",
+            false,
+        ),
+        // The maintenance is only for the team's own integration.
+        (
+            3,
+            json!({"message": "by name", "responders": [{"type": "team", "name": "team 2"}]}),
+            "team 2",
+            false,
+        ),
     ];
     for (number, (team, alert, service, is_held)) in (1..).zip(cases) {
         assert_eq!(post(&rig, &format!("/v2/alerts?apiKey={}", key(team)), &alert), 202);
@@ -73,6 +102,20 @@ fn opsgenie_s_alerts_page_the_same_people_with_the_same_keys() {
             (&json!(service), is_held),
             "{alert}"
         );
+    }
+}
+
+#[test]
+fn a_key_that_the_source_refuses_is_named() {
+    let (rig, source) = (start(), opsgenie::serve(opsgenie::account(SIZE)));
+    let command = format!("pd import opsgenie --from {}", source.url);
+    for (script, place) in [
+        (format!("OPSGENIE_TOKEN=wrong {command}"), "in OPSGENIE_TOKEN"),
+        (format!("echo wrong | {command} --from-token-file -"), "in --from-token-file"),
+    ] {
+        let said = ends(&rig, 4, &script);
+        has(&said, &["did not accept the source's API key", place]);
+        assert!(!said.contains("PD_TOKEN"), "{said}");
     }
 }
 

@@ -28,13 +28,31 @@ pub fn account(size: Size) -> Responses {
         json!({"id": format!("e{n}"), "name": format!("escalation {n}"), "rules": rules, "repeat": {"waitInterval": 20, "count": 2}})
     };
     let integration = |n| json!({"id": format!("i{n}"), "name": format!("api {n}"), "type": "API", "teamId": format!("t{n}")});
+    for n in 0..size.services {
+        data.insert(format!("/v2/integrations/i{n}"), json!({"isAdvanced": false}));
+    }
+    data.insert("/v2/integrations/global".to_owned(), json!({"isAdvanced": false}));
+    let global = json!({"id": "global", "name": "Default API", "type": "API"});
+    let alerts = [(0, "plain", 0), (1, "db-1", 2)].map(|(team, message, user)| {
+        let from = json!({"id": format!("i{team}"), "type": "API"});
+        let alert =
+            json!({"id": message, "message": message, "createdAt": hours.at(WEEK), "integration": from});
+        data.insert(format!("/v2/alerts/{message}"), alert.clone());
+        data.insert(
+            format!("/v2/alerts/{message}/recipients"),
+            json!([{"user": {"username": email(user + 1)}}]),
+        );
+        alert
+    });
     let heartbeat = json!({"name": "backup", "interval": 2, "intervalUnit": "hours", "enabled": true, "ownerTeam": {"id": "t0"}});
     let time = json!({"startDate": hours.at(0), "endDate": hours.at(3 * WEEK)});
     let lists = [
         ("/v2/schedules", schedules),
         ("/v2/teams", teams),
         ("/v2/escalations", (0..size.services).map(escalation).collect()),
-        ("/v2/integrations", (0..size.services).map(integration).collect()),
+        ("/v2/integrations", (0..size.services).map(integration).chain([global]).collect()),
+        ("/v2/alerts", json!(alerts)),
+        ("/v2/forwarding-rules", json!([])),
         ("/v2/heartbeats", json!({"heartbeats": [heartbeat]})),
         ("/v2/policies/alert", json!([])),
         ("/v2/policies/notification", json!([])),

@@ -1,0 +1,235 @@
+//! Translates an integration: whom it pages, what its actions make of alerts, and which it ignores.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pd_base::integration::IntegrationKind;
+use pd_base::integration::settings::{NamedResponders, Settings};
+use pd_wire::configuration::Integration;
+
+use super::conditions::{Filter, Test, UNKNOWN, filter};
+use super::enabled;
+use super::rewrites::{Alert, Change, Rewrite};
+use crate::builder::Builder;
+use crate::field::{Field, given, id, items, text};
+
+/// Types of integrations whose senders use the Alert API.
+pub(super) const API_TYPES: [&str; 5] = ["API", "Prometheus", "Grafana", "GrafanaV2", "Zabbix"];
+/// Types that only send from Opsgenie.
+const OUTGOING_TYPES: [&str; 5] = ["Webhook", "Slack", "SlackApp", "MSTeams", "MSTeamsV2"];
+/// What the list has, too; and rights of keys, which here reach alerts only.
+const MEANINGLESS: [&str; 14] = [
+    "type",
+    "enabled",
+    "ownerTeam",
+    "assignedTeam",
+    "isGlobal",
+    "isDefaultIntegration",
+    "feature-type",
+    "emailUsername",
+    "apiKey",
+    "version",
+    "allowConfigurationAccess",
+    "allowReadAccess",
+    "allowWriteAccess",
+    "allowDeleteAccess",
+];
+
+pub(super) struct Source<'a> {
+    pub(super) id: String,
+    pub(super) integration: Integration,
+    /// The id of its team, or else of its first responder; empty if it has neither.
+    pub(super) owner: String,
+    /// That responder, unless it is a team's integration.
+    pub(super) responder: Option<&'a Field>,
+    /// Whether its alerts can name any team.
+    pub(super) is_open: bool,
+    /// After its actions.
+    pub(super) alert: Alert,
+    /// Which of its alerts page nobody.
+    pub(super) silenced: Test,
+}
+
+/// Takes its key out of `keys`.
+pub(super) fn source<'a>(
+    out: &mut Builder,
+    account: &Field,
+    it: &'a Field,
+    keys: &mut BTreeMap<String, String>,
+) -> Option<Source<'a>> {
+    let (name, given_kind, details) = (text(&it["name"]).trim(), text(&it["type"]), &it["details"]);
+    let key = keys.remove(&name.to_lowercase());
+    // Maintenance disables an integration only for a time.
+    let windows = items(&account["maintenance"]).filter(|window| window["status"] == "active");
+    let is_paused =
+        windows.flat_map(|window| items(&window["rules"])).any(|rule| id(&rule["entity"]) == id(it));
+    if (it["enabled"] == false && !is_paused) || OUTGOING_TYPES.contains(&given_kind) {
+        out.skip(name, "integrations that are disabled or only send; see `pd channel` and `pd webhook`");
+        it.dismiss();
+        return None;
+    }
+    let is_api = API_TYPES.contains(&given_kind);
+    let kind = if is_api {
+        IntegrationKind::Opsgenie
+    } else {
+        given_kind.parse().unwrap_or(IntegrationKind::Webhook)
+    };
+    if !is_api || key.is_none() {
+        out.skip(name, "senders that need a new key or URL, which `pd integration show` prints");
+    }
+    if is_api && ["allowReadAccess", "allowWriteAccess"].iter().any(|right| details[*right] == false) {
+        out.skip(name, "limits of keys; here each can read and change alerts");
+    }
+    details.ignore(&MEANINGLESS);
+    let (team, creates) = (given(&it["teamId"]), enabled(&it["actions"]["create"]));
+    let (responders, ignores_named, differ) = responders(details, &creates, team.as_deref());
+    if differ || responders.len() > usize::from(team.is_none()) {
+        out.skip(name, "responders of an integration after the first, or of only some of its actions");
+    }
+    let responder = responders.first().copied().filter(|_| team.is_none());
+    let suppresses = details["suppressNotifications"] == true;
+    let named = match responder {
+        _ if team.is_some() || ignores_named || suppresses => NamedResponders::Ignored,
+        Some(_) => NamedResponders::Also,
+        None => NamedResponders::Instead,
+    };
+    let address = given(&details["emailAddress"]).unwrap_or_else(|| format!("{}@opsgenie.invalid", id(it)));
+    let settings = Settings {
+        integration_email: (kind == IntegrationKind::Email).then_some(address),
+        responders: is_api.then_some(named),
+        ..Settings::default()
+    };
+    let ignored = ignored(out, name, &it["actions"], is_api);
+    let base = Change {
+        is_opaque: !is_api,
+        redirects: differ || responders.len() > usize::from(team.is_none()),
+        ..Change::default()
+    };
+    let mut alert = Alert::default();
+    alert.pass(&Test::integration(name), &rewrites(out, name, it, &creates, &base));
+    Some(Source {
+        id: id(it),
+        integration: Integration {
+            name: name.to_owned(),
+            kind: Some(kind.name().to_owned()),
+            key,
+            secret: None,
+            settings: Some(settings).filter(|settings| !settings.is_empty()),
+        },
+        owner: team.or_else(|| responder.map(id)).unwrap_or_default(),
+        responder,
+        is_open: is_api && named != NamedResponders::Ignored,
+        alert,
+        silenced: Test::integration(name).and(if suppresses { &Test::ALWAYS } else { &ignored }),
+    })
+}
+
+/// Those of its last action and its own, other than its team; whether those that alerts name are ignored; and whether its
+/// actions differ in this.
+fn responders<'a>(
+    details: &'a Field,
+    creates: &[&'a Field],
+    team: Option<&str>,
+) -> (Vec<&'a Field>, bool, bool) {
+    let read = |rule: &'a Field| {
+        let ignores = rule["ignoreRespondersFromPayload"] == true || team.is_some();
+        rule.ignore(&["responders", "recipients"]);
+        if ignores {
+            rule.ignore(&["ignoreTeamsFromPayload", "ignoreRecipientsFromPayload"]);
+        }
+        let all = items(&rule["responders"]).chain(items(&rule["recipients"]));
+        (Vec::from_iter(all.filter(|it| Some(text(&it["id"])) != team && it["type"] != "none")), ignores)
+    };
+    let (own, actions) = (read(details), Vec::from_iter(creates.iter().copied().map(read)));
+    let kinds: BTreeSet<_> =
+        actions.iter().map(|(all, ignores)| (Vec::from_iter(all.iter().map(|it| id(it))), ignores)).collect();
+    let ignores = own.1 || (!actions.is_empty() && actions.iter().all(|(_, ignores)| *ignores));
+    let (mut seen, mut all) =
+        (BTreeSet::new(), actions.last().map(|(all, _)| all.clone()).unwrap_or_default());
+    all.extend(own.0);
+    all.retain(|it| seen.insert(id(it)));
+    (all, ignores, kinds.len() > 1)
+}
+
+/// The filter of an action. That of another kind of integration is about fields of a body that `pd` reads in its own way.
+fn action_filter(action: &Field, is_api: bool) -> Result<Filter, &'static str> {
+    action.ignore(&["type"]);
+    filter(action, "filter")
+        .and_then(|filter| if is_api || filter.checks.is_empty() { Ok(filter) } else { Err(UNKNOWN) })
+}
+
+/// What its actions ignore, as far as that is sure.
+fn ignored(out: &mut Builder, name: &str, actions: &Field, is_api: bool) -> Test {
+    let mut ignored = Test::NEVER;
+    for action in enabled(&actions["ignore"]) {
+        match action_filter(action, is_api) {
+            Ok(filter) if action.is_understood() => ignored = ignored.or(&Alert::default().test(&filter)),
+            _ => out.skip(
+                name,
+                "actions that ignore alerts by conditions that are not understood; here these page",
+            ),
+        }
+    }
+    for action in ["close", "acknowledge", "addNote"].into_iter().flat_map(|kind| enabled(&actions[kind])) {
+        let has_own_alias = given(&action["alias"]).is_some_and(|alias| alias != "{{alias}}");
+        if has_own_alias || !action_filter(action, is_api).is_ok_and(|filter| filter.checks.is_empty()) {
+            out.skip(name, "filters and aliases of actions that close, acknowledge or add notes; here the sender says what it means");
+        }
+        action.ignore(&["type", "filter", "user", "note"]);
+    }
+    ignored
+}
+
+/// One for each action that creates alerts; at least one.
+fn rewrites(out: &mut Builder, name: &str, it: &Field, creates: &[&Field], base: &Change) -> Vec<Rewrite> {
+    let (details, mut base) = (&it["details"], base.clone());
+    let is_api = !base.is_opaque;
+    if details["isAdvanced"] != true || creates.is_empty() {
+        base.read(out, name, details);
+    } else {
+        details.ignore(&[
+            "priority",
+            "customPriority",
+            "tags",
+            "extraProperties",
+            "ignoreTagsFromPayload",
+            "ignoreExtraPropertiesFromPayload",
+        ]);
+    }
+    if !details.is_object() || (!it["actions"].is_object() && details["isAdvanced"] != false) {
+        out.skip(name, "integrations whose settings or actions the API did not give");
+        base = Change { sets: base.sets, ..Change::unknown() };
+    }
+    // Such as what it sends to its tool, but it may also be about alerts.
+    base.is_opaque |= !details.is_understood();
+    let mut rewrites = Vec::new();
+    for (number, action) in (1..).zip(creates) {
+        let (mut filter, mut change) = (action_filter(action, is_api).ok(), base.clone());
+        change.read(out, name, action);
+        change.is_opaque |= !action.is_understood();
+        let is_last = number == creates.len();
+        if filter.as_ref().is_none_or(|filter| is_last && !filter.checks.is_empty()) {
+            out.skip(
+                name,
+                "filters of actions that create alerts; here what none takes is treated as by the last",
+            );
+        }
+        if is_last {
+            filter = Some(Filter::default());
+        }
+        rewrites.push(Rewrite {
+            name: format!("{name} / {}", text(&action["name"])),
+            filter,
+            change,
+            continues: false,
+        });
+    }
+    if rewrites.is_empty() {
+        rewrites.push(Rewrite {
+            name: name.to_owned(),
+            filter: Some(Filter::default()),
+            change: base,
+            continues: false,
+        });
+    }
+    rewrites
+}
