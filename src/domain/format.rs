@@ -21,6 +21,9 @@ pub const CONVERSATIONS: u16 = 6;
 /// The first format in which the state has the senders' own order, and the events that had no effect.
 pub const SENDER_ORDER: u16 = 6;
 
+/// The first format in which an event's directions can name services, and an integration says what responders count.
+pub const NAMED_TEAMS: u16 = 6;
+
 /// The first format in which links can be revoked.
 pub(crate) const LINKS_FORMAT: u16 = 3;
 

@@ -21,7 +21,7 @@ mod json;
 mod kinds_tests;
 mod long_list;
 pub mod mail;
-mod opsgenie;
+pub mod opsgenie;
 mod pagerduty;
 mod preview;
 mod sentry;

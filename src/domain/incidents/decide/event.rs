@@ -55,7 +55,7 @@ fn route(
         draft.leave_unapplied(integration, event, Reason::Outdated);
         return Err("Its sender has reported a later state".into());
     }
-    let mut judged = rules::evaluate(draft, service, integration, event, trace);
+    let mut judged = directions::evaluate(draft, service, integration, event, trace);
     if let Some(rule) = judged.dropped_by.take().filter(|_| update.is_none()) {
         draft.leave_unapplied(integration, event, Reason::Dropped(rule.clone()));
         rules::count_dropped(draft, rule, event);
@@ -256,7 +256,7 @@ fn trigger(
         address: event.address,
     };
     let mut opened = new_incident(draft, service, urgency, cause);
-    let named = directions::responders(draft, event);
+    let named = std::mem::take(&mut judged.responders);
     opened.policy = named.policies.first().copied().unwrap_or(opened.policy);
     if judged.paging == PagingDecision::Suppress {
         opened.auto_resolve_at.get_or_insert(draft.now.plus(hold::SUPPRESSED_FOR));
