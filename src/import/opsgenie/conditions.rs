@@ -125,7 +125,8 @@ impl Check {
                 format!("custom_details.priority not in [{}]", list(others.collect()))
             }
             Self::Priority(wanted) => format!("custom_details.priority in [{}]", list(wanted.clone())),
-            Self::Tag(tag) => format!("'\"{tag}\"' in custom_details.tags|string|lower"),
+            // Only the list's text can be put in lower case.
+            Self::Tag(tag) => format!("\"'{tag}'\" in custom_details.tags|string|lower"),
             Self::NoTags => "custom_details.tags is undefined".to_owned(),
             Self::HasDetail(name) => format!("{} in custom_details", literal(&detail_name(name))),
             Self::Text(part, comparison, expected) => {

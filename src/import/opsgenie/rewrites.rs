@@ -61,8 +61,9 @@ impl Change {
                 None => _ = self.sets.insert(Part::Tags, None),
             }
         }
+        let has_note = changed("note", "note").is_some();
         let shown = ["actions", "alertActions"].map(|field| !rule[field].is_default());
-        if *self != before || shown.contains(&true) || changed("note", "note").is_some() {
+        if *self != before || shown.contains(&true) || has_note {
             out.skip(name, "texts, aliases, tags and details that actions or policies write; here alerts stay as they were sent");
         }
         rule.ignore(&[

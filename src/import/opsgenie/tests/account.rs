@@ -152,7 +152,7 @@ fn teams() -> Vec<Value> {
         ),
         team("helped", &[route("", "none")], json!({"alertPolicies": [help]})),
         team("holiday", &[route("", "away")], json!({})),
-        team("relay", &[route("tags contains admins", "admins"), route("", "relay")], json!({})),
+        team("relay", &[route("tags contains Büro 1/ä", "admins"), route("", "relay")], json!({})),
     ]
 }
 

@@ -91,7 +91,7 @@ fn alerts_page_whom_they_paged_there() {
         // Escalations.
         ("holiday", plain(), "ida"),
         ("relay", plain(), "cy"),
-        ("relay", json!({"tags": ["admins"]}), "hal"),
+        ("relay", json!({"tags": ["it's", "BÜRO 1/Ä"]}), "hal"),
     ];
     let wrong = cases.into_iter().filter_map(|(integration, body, right)| {
         let here = imported.result(integration, with(json!({"message": "m"}), body.clone()), now());
