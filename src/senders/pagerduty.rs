@@ -40,13 +40,12 @@ pub(crate) fn from_v1(old: &Value) -> Value {
     new
 }
 
-/// A notification of Nagios or Icinga, from its macros; `None` for those about flapping and downtimes.
-pub(crate) fn nagios(form: &Value) -> Option<NewEvent> {
+/// A notification of Nagios or Icinga, from its macros.
+///
+/// # Errors
+/// Why it opens nothing.
+pub(crate) fn nagios(form: &Value) -> Result<NewEvent, String> {
     let field = |name: &str| text(&form[name]);
-    let kind = field("NOTIFICATIONTYPE").to_uppercase();
-    if kind.starts_with("FLAPPING") || kind.starts_with("DOWNTIME") {
-        return None;
-    }
     let (host, service) = (field("HOSTNAME"), field("SERVICEDESC"));
     let (of, what, key) = if field("pd_nagios_object") == "host" || service.is_empty() {
         ("HOST", host.clone(), format!("event_source=host;host_name={host}"))
@@ -58,16 +57,41 @@ pub(crate) fn nagios(form: &Value) -> Option<NewEvent> {
         )
     };
     let [state, output] = ["STATE", "OUTPUT"].map(|name| field(&format!("{of}{name}")));
+    let (kind, status) = (field("NOTIFICATIONTYPE").to_uppercase(), format!("{what} is {state}"));
+    // Without a type, only the state tells.
+    let action = if kind.is_empty() { Some(EventAction::Trigger) } else { lenient::action(&kind) };
+    if kind.starts_with("FLAPPING") || kind.starts_with("DOWNTIME") {
+        return Err(format!("{status}; this is neither a problem nor its end"));
+    }
+    if matches!(&*state, "OK" | "UP") && matches!(action, None | Some(EventAction::Trigger)) {
+        return Err(format!("{status}, which is no problem"));
+    }
+    let (summary, key) = match action {
+        Some(_) => (format!("{status}: {output}"), key),
+        // With the problem's key, an acknowledged notice would swallow the problem's next page.
+        None => (
+            format!(
+                "Notice ({kind}): {status}: {}",
+                first_text([&form["NOTIFICATIONCOMMENT"], &output.into()])
+            ),
+            String::new(),
+        ),
+    };
     // The plug-in sends its whole environment, which has passwords.
-    let kept =
-        ["HOSTADDRESS", &format!("LONG{of}OUTPUT"), &format!("{of}PERFDATA"), &format!("{of}NOTESURL")];
-    Some(NewEvent {
-        summary: format!("{what} is {state}: {output}"),
+    let kept = [
+        "HOSTADDRESS",
+        "NOTIFICATIONAUTHOR",
+        &format!("LONG{of}OUTPUT"),
+        &format!("{of}PERFDATA"),
+        &format!("{of}NOTESURL"),
+    ];
+    Ok(NewEvent {
+        summary,
         source: host,
         component: service,
         severity: (state == "DOWN").then_some(Severity::Critical).or_else(|| lenient::severity(&state)),
         details: pick(form, &kept),
-        ..NewEvent::new("Nagios", lenient::action(&kind).unwrap_or(EventAction::Trigger), key)
+        ..NewEvent::new("Nagios", action.unwrap_or(EventAction::Trigger), key)
     })
 }
 
@@ -92,4 +116,43 @@ pub(crate) fn change(event: &Value) -> Option<ChangeReport> {
         links: links.take(CHANGE_LINKS_MAX).collect(),
         details: details.map(Into::into),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_problems_of_nagios_take_a_problems_key() {
+        let result = |object: &str, kind: &str, state: &str| {
+            let form = json!({
+                "pd_nagios_object": object, "NOTIFICATIONTYPE": kind, "NOTIFICATIONCOMMENT": "a test", "HOSTNAME": "db",
+                "SERVICEDESC": "load", "HOSTSTATE": state, "SERVICESTATE": state, "HOSTOUTPUT": "12", "SERVICEOUTPUT": "12",
+            });
+            nagios(&form).ok().map(|event| (event.action, !event.key.is_empty(), event.summary))
+        };
+        for (object, what, good, problems) in [
+            ("service", "load on db", "OK", &["WARNING", "CRITICAL", "UNKNOWN"][..]),
+            ("host", "db", "UP", &["DOWN", "UNREACHABLE"]),
+        ] {
+            let keyed = |action, state| Some((action, true, format!("{what} is {state}: 12")));
+            assert_eq!(result(object, "RECOVERY", good), keyed(EventAction::Resolve, good));
+            for kind in ["PROBLEM", "CUSTOM", "UNKNOWN_NOTIFICATION", ""] {
+                assert_eq!(result(object, kind, good), None, "{kind}");
+            }
+            for &state in problems {
+                assert_eq!(result(object, "PROBLEM", state), keyed(EventAction::Trigger, state));
+                assert_eq!(result(object, "", state), keyed(EventAction::Trigger, state));
+                assert_eq!(result(object, "ACKNOWLEDGEMENT", state), keyed(EventAction::Acknowledge, state));
+                for kind in ["CUSTOM", "UNKNOWN_NOTIFICATION"] {
+                    let title = format!("Notice ({kind}): {what} is {state}: a test");
+                    assert_eq!(result(object, kind, state), Some((EventAction::Trigger, false, title)));
+                }
+                let others = "FLAPPINGSTART FLAPPINGSTOP FLAPPINGEND FLAPPINGDISABLED DOWNTIMESTART DOWNTIMEEND DOWNTIMECANCELLED";
+                for kind in others.split(' ') {
+                    assert_eq!(result(object, kind, state), None, "{kind}");
+                }
+            }
+        }
+    }
 }

@@ -25,7 +25,8 @@ impl Translator {
                     return json!({"events": [pagerduty::from_v1(&body)]});
                 }
                 _ if is_plain && body["event_action"].is_string() => return json!({"events": [body]}),
-                IntegrationKind::Nagios => Translation::of(pagerduty::nagios(&body)),
+                IntegrationKind::Nagios => pagerduty::nagios(&body)
+                    .map_or_else(Translation::ignored, |event| Translation::of([event])),
                 _ => self.webhook(kind, &body),
             }
         };

@@ -41,15 +41,17 @@ pub(super) async fn nagios(State(inbound): State<Arc<Inbound>>, request: Request
         origin
             .key
             .ok_or_else(|| bad_request("CONTACTPAGER must be the 32 characters of an integration's key"))?;
-        let Some(event) = pagerduty::nagios(&form) else {
-            inbound.intake().ignored(
-                origin,
-                &text(&form["NOTIFICATIONTYPE"]),
-                "neither a problem nor its end",
-            );
-            return Ok(Json(json!({"status": "success", "message": "Event ignored"})).into_response());
-        };
-        accept(&inbound, origin, event.encode(), None).await
+        match pagerduty::nagios(&form) {
+            Ok(event) => accept(&inbound, origin, event.encode(), None).await,
+            Err(why) => {
+                // A test with a wrong key must fail like a problem with it would.
+                inbound.integration(origin.key, StatusCode::BAD_REQUEST).await?;
+                let about =
+                    format!("{} {}", text(&form["NOTIFICATIONTYPE"]), text(&form["NOTIFICATIONCOMMENT"]));
+                inbound.intake().ignored(origin, about.trim(), &why);
+                Ok(Json(json!({"status": "success", "message": "Event ignored"})).into_response())
+            }
+        }
     };
     let accepted = accepted.await;
     answer(&inbound, origin, accepted).await

@@ -3,7 +3,7 @@
 use pd_kit::rig::{Rig, event};
 use serde_json::json;
 
-use super::{expect_incidents, expect_output, post};
+use super::{expect_arrivals, expect_incidents, expect_output, post};
 
 #[test]
 fn old_senders_share_their_keys_with_new_ones() {
@@ -46,6 +46,30 @@ fn old_senders_share_their_keys_with_new_ones() {
         ],
     );
     rig.ok(&["show", "event_source=service;host_name=db;service_desc=load"]);
+}
+
+#[test]
+fn a_notice_of_nagios_does_not_swallow_the_problem() {
+    let rig = Rig::start();
+    let send = |key: &str, kind: &str, state: &str| {
+        let form = format!(
+            "CONTACTPAGER={key}&NOTIFICATIONTYPE={kind}&NOTIFICATIONCOMMENT=hello&HOSTNAME=db&HOSTSTATE={state}&HOSTOUTPUT=ping"
+        );
+        post(&rig, "/nagios/2010-04-15/create_event", "", &form).status
+    };
+    let key = &rig.context().routing_key;
+    assert_eq!(
+        [send(&"0".repeat(32), "CUSTOM", "UP"), send(key, "CUSTOM", "UP"), send(key, "CUSTOM", "DOWN")],
+        [400, 200, 200]
+    );
+    expect_incidents(&rig, &["triggered Notice (CUSTOM): db is DOWN: hello"]);
+    rig.ok(&["ack", "1"]);
+    assert_eq!(send(key, "PROBLEM", "DOWN"), 200);
+    expect_incidents(
+        &rig,
+        &["acknowledged Notice (CUSTOM): db is DOWN: hello", "triggered db is DOWN: ping"],
+    );
+    expect_arrivals(&rig, &["CUSTOM hello", "db is UP, which is no problem"]);
 }
 
 #[test]
