@@ -53,6 +53,20 @@ fn start() -> Rig {
 }
 
 #[test]
+fn the_id_of_a_request_names_the_alert_that_it_created() {
+    let rig = start();
+    let sender = Sender(&rig, KEY);
+    for new in [json!({"message": "disk"}), json!({"message": "fan", "alias": "fan"})] {
+        let created = sender.send("POST /v2/alerts", &new).json();
+        let id = created["requestId"].as_str().unwrap();
+        sender.done("POST", &format!("{id}/close?identifierType=id"), json!({"note": "over"}));
+    }
+    sender.send("POST /v2/alerts", &json!({"message": "disk"}));
+    assert_eq!(sender.result("POST", &format!("{KEY}/close?identifierType=id"), json!({}))["success"], false);
+    expect_incidents(&rig, &["resolved disk", "resolved fan", "triggered disk"]);
+}
+
+#[test]
 fn an_alert_is_created_changed_read_and_closed() {
     let rig = start();
     let sender = Sender(&rig, KEY);

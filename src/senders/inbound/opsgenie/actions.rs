@@ -22,7 +22,8 @@ const NOTE_CHARS_MAX: usize = 25_000;
 const EDIT_TIMEOUT: Duration = Duration::from_secs(5);
 impl Request<'_> {
     pub(super) async fn write(mut self) -> Answer {
-        let mut directions = Directions { alert: self.position()?, ..Directions::default() };
+        let mut directions =
+            Directions { alert: self.position_or_requested().await?, ..Directions::default() };
         let mut action = EventAction::Acknowledge;
         let (name, update) = match (self.method, self.path.action.as_str()) {
             ("POST", "") if self.path.id.is_empty() => return self.create().await,
@@ -108,8 +109,12 @@ impl Request<'_> {
             self.priority(DEFAULT_PRIORITY)
         });
         let directions = Directions { priority, responders, notes, ..Directions::default() };
-        let body = opsgenie::alert(&self.body).encode();
-        self.store("Create", body, directions).await
+        let mut alert = opsgenie::alert(&self.body);
+        if alert.key.is_empty() {
+            // So the id of this request still names the alert when its result is no longer kept.
+            alert.key = self.id.to_string();
+        }
+        self.store("Create", alert.encode(), directions).await
     }
 
     /// Changes tags, details or the description.

@@ -15,6 +15,7 @@ use pd_domain::user::User;
 use pd_pipeline::door::lenient;
 use pd_pipeline::ingest::RejectReason;
 use serde_json::Value;
+use uuid::Uuid;
 
 use super::{Request, wrong_field};
 use crate::json::{first_text, text};
@@ -55,6 +56,17 @@ impl Request<'_> {
             },
             _ => return Err(wrong_field("`identifierType` must be id, tiny or alias")),
         })
+    }
+
+    /// Apprise names an alert by the id of the request that created it.
+    pub(super) async fn position_or_requested(&self) -> Result<Option<AlertPosition>, RejectReason> {
+        let is_id = text(&self.query["identifierType"]).eq_ignore_ascii_case("id");
+        let Some(request) = self.path.id.parse::<Uuid>().ok().filter(|_| is_id) else {
+            return self.position();
+        };
+        // A busy server still takes the request, with the id as an alias.
+        let state = self.inbound.intake().decided_state().await;
+        Ok(state.and_then(|state| state.request_results.get(&request)?.alert.as_ref().ok().copied()))
     }
 
     /// The alert that the path names, if a sender for Opsgenie has created it. An alias names only an open one.
