@@ -5,10 +5,20 @@ use pd_base::integration::IntegrationKind;
 use super::signature::TIME_HEADER;
 use super::{datadog, zabbix};
 
+/// Senders in which PagerDuty's or Opsgenie's address cannot be changed, and how each comes to trust a CA.
+const TRUST_OF_BOTH: &str = "\
+Apprise              REQUESTS_CA_BUNDLE=FILE, with the system's CAs and yours
+Gatus                add it to the system's CAs
+Healthchecks         add it to the system's CAs, and set INTEGRATIONS_ALLOW_PRIVATE_IPS=True";
+const TRUST_OF_PAGERDUTY: &str = "\
+pdagent, go-pdagent  add it to the system's CAs
+ElastAlert 2         pagerduty_ca_certs: ca.pem";
+const TRUST_OF_OPSGENIE: &str = "Uptime Kuma          NODE_EXTRA_CA_CERTS=ca.pem";
+
 /// `base` is the URL by which senders reach this installation; `address` is that of an integration for mail.
 pub fn instructions(kind: IntegrationKind, base: &str, key: &str, address: &str) -> String {
     let url = format!("{base}/integration/{key}/enqueue");
-    let steps: Vec<(&str, String)> = match kind {
+    let mut steps: Vec<(&str, String)> = match kind {
         IntegrationKind::Events => vec![
             ("In a sender for PagerDuty's Events v2, enter", format!("URL   {base}/v2/enqueue\nKey   {key}")),
             ("In a script", format!("pd trigger 'disk full' --url {base} --routing-key {key}")),
@@ -18,6 +28,7 @@ pub fn instructions(kind: IntegrationKind, base: &str, key: &str, address: &str)
             format!("URL           {base}/generic/2010-04-15/create_event.json\nService key   {key}"),
         )],
         IntegrationKind::Nagios => vec![
+            ("In nagios.cfg, set", "enable_environment_macros=1".to_owned()),
             ("In Nagios or Icinga, set in the contact for PagerDuty", format!("pager {key}")),
             (
                 "Add to each call of pagerduty_nagios.pl, also in cron",
@@ -27,7 +38,7 @@ pub fn instructions(kind: IntegrationKind, base: &str, key: &str, address: &str)
         IntegrationKind::Email => vec![
             ("Send mail to", address.to_owned()),
             (
-                "It must reach `[smtp] listen` of the server, or be piped into",
+                "It must reach `[smtp] listen` of the server, where any login works, or be piped into",
                 format!("pd ingest mail --to {address}"),
             ),
         ],
@@ -88,13 +99,31 @@ pub fn instructions(kind: IntegrationKind, base: &str, key: &str, address: &str)
         IntegrationKind::Opsgenie => vec![
             ("In a sender for Opsgenie, enter the API key", key.to_owned()),
             ("and the URL for Alertmanager and the SDKs", format!("{base}/")),
-            ("or that for Grafana and Zabbix", format!("{base}/v2/alerts")),
+            ("or that for Grafana, Zabbix and `opsgenie_addr` of ElastAlert 2", format!("{base}/v2/alerts")),
         ],
         IntegrationKind::Call => vec![(
             "In the account of `[deliver.twilio]`, give the team's number this webhook for incoming calls (POST)",
             format!("{base}/integration/{key}/call"),
         )],
     };
+    if matches!(kind, IntegrationKind::Events | IntegrationKind::EventsV1) {
+        steps.extend(fixed_address("events.pagerduty.com events.eu.pagerduty.com", TRUST_OF_PAGERDUTY));
+    } else if kind == IntegrationKind::Opsgenie {
+        steps.extend(fixed_address("api.opsgenie.com api.eu.opsgenie.com", TRUST_OF_OPSGENIE));
+    }
     let steps = steps.iter().map(|(what, text)| format!("{what}:\n\n    {}", text.replace('\n', "\n    ")));
     steps.collect::<Vec<_>>().join("\n\n")
+}
+
+fn fixed_address(names: &str, trust: &str) -> [(&'static str, String); 2] {
+    [
+        (
+            "If the sender's address is fixed, let these names lead to port 443 of pd, such as in its /etc/hosts",
+            names.to_owned(),
+        ),
+        (
+            "Give pd a certificate for them from your own CA, and let the sender trust that CA",
+            format!("{trust}\n{TRUST_OF_BOTH}"),
+        ),
+    ]
 }
