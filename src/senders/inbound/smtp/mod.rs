@@ -1,6 +1,7 @@
 //! The SMTP server. It takes mail for integrations and replies to pages, relays nothing, and sends nothing.
 
 mod data;
+mod progress;
 mod session;
 
 use std::collections::BTreeMap;
@@ -81,7 +82,7 @@ impl Server {
             let _ = stream.set_nodelay(true);
             let server = Arc::clone(&server);
             tokio::spawn(async move {
-                if let Err(error) = session::run(&server, stream).await {
+                if let Err(error) = session::run(&server, stream, peer.ip()).await {
                     tracing::debug!(%error, "a mail connection ended");
                 }
                 drop(connection);
