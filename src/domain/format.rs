@@ -23,6 +23,9 @@ pub(crate) const LINKS_FORMAT: u16 = 3;
 /// The first format with settings of integrations, change events and directions.
 pub const SENDERS: u16 = 5;
 
+/// The first format in which an integration can accept automatic replies and bounces.
+pub(crate) const ACCEPTED_MAILS: u16 = 6;
+
 /// The first format with forwards, cron heartbeats, turns of working days, swaps, shadow rules, ratings and agents' tokens.
 pub const MOVING_IN: u16 = 5;
 

@@ -206,6 +206,17 @@ pub struct IntegrationSetup {
     pub secret: Option<Option<SigningSecret>>,
 }
 
+impl IntegrationSetup {
+    /// The first format that can store it; `None` if it changes nothing.
+    pub fn format(&self) -> Option<u16> {
+        match &self.settings {
+            Some(settings) if settings.email_accepts.is_some() => Some(crate::format::ACCEPTED_MAILS),
+            Some(_) => Some(crate::format::SENDERS),
+            None => self.secret.as_ref().map(|_| crate::format::SENDERS),
+        }
+    }
+}
+
 /// 32 letters or digits; generated ones are lower-case hex. It allows sending events, and nothing else.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RoutingKey([u8; 32]);

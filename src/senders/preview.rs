@@ -14,7 +14,7 @@ impl Translator {
             let mut kept = Collector::default();
             kept.push(raw);
             let mail = Mail::parse(&kept.finish(), None);
-            let event = mail.unwanted(None).map_or_else(|| self.mail(&mail), Err);
+            let event = mail.in_loop(None).map_or_else(|| self.mail(&mail), Err);
             event.map_or_else(Translation::ignored, |(event, _)| Translation::of([event]))
         } else {
             let body = parse_any(raw, None);

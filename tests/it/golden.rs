@@ -98,6 +98,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
             "4/notices-incidents.jsonl",
             "5/senders-incidents.jsonl",
             "5/moving-in-incidents.jsonl",
+            "6/mail-incidents.jsonl",
             "6/consent-incidents.jsonl",
             "6/answers-incidents.jsonl",
         ],

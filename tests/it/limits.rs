@@ -67,6 +67,12 @@ const ROWS: &[(&str, &[Row])] = &[
                 "the rest is skipped",
             ),
             ("what is read of a mail", "senders/mail/collector", "KEPT_BYTES_MAX", "the rest is skipped"),
+            (
+                "depth of mails attached to a mail",
+                "senders/mail/parse",
+                "ATTACHED_DEPTH_MAX",
+                "deeper ones are not read",
+            ),
             ("parts of a mail", "senders/mail/collector", "PARTS_MAX", "the rest is skipped"),
             (
                 "recipients of a mail",

@@ -65,16 +65,15 @@ pub(crate) fn checked_setup(
     settings: Option<Settings>,
     secret: Option<&str>,
 ) -> Result<IntegrationSetup, String> {
-    // An older process that decided the command would drop them silently.
-    if let Some(reason) =
-        format::refusal(state.format, format::SENDERS).filter(|_| settings.is_some() || secret.is_some())
-    {
-        return Err(format!("settings: {reason}"));
-    }
     settings.as_ref().map(Translator::new).transpose()?;
     let secret = secret.map(|plain| keyring.seal_signing_secret(plain, ids)).transpose();
-    Ok(IntegrationSetup {
+    let setup = IntegrationSetup {
         settings: settings.map(Arc::new),
         secret: secret.map_err(|error| format!("secret: {error}"))?,
-    })
+    };
+    // An older process that decided the command would drop them silently.
+    match setup.format().and_then(|needed| format::refusal(state.format, needed)) {
+        Some(reason) => Err(format!("settings: {reason}")),
+        None => Ok(setup),
+    }
 }

@@ -24,6 +24,9 @@ pub struct Settings {
     pub email_parsers: Option<Vec<Parser>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email_parsing_fallback: Option<Fallback>,
+    /// An addition of `pd`, from format 6 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub email_accepts: Option<Vec<AutomaticMail>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub templates: Option<Templates>,
 }
@@ -39,6 +42,7 @@ impl Settings {
             email_filters: self.email_filters.or(old.email_filters),
             email_parsers: self.email_parsers.or(old.email_parsers),
             email_parsing_fallback: self.email_parsing_fallback.or(old.email_parsing_fallback),
+            email_accepts: self.email_accepts.or(old.email_accepts),
             templates: self.templates.or(old.templates),
         }
     }
@@ -180,6 +184,14 @@ pub enum Fallback {
     #[serde(alias = "")]
     OpenNewIncident,
     Discard,
+}
+
+/// Mails that open nothing, unless an integration accepts them: some senders mark their alarms like these.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AutomaticMail {
+    AutomaticReplies,
+    Bounces,
 }
 
 /// Where the fields of an event are in the body of a webhook, in the language of event rules.

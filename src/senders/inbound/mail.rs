@@ -1,6 +1,7 @@
 //! Takes a mail for its recipients, whether it came by SMTP or from `pd ingest mail`.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -11,18 +12,19 @@ use pd_domain::desired::fold_name;
 use pd_domain::directions::Directions;
 use pd_domain::id::IntegrationId;
 use pd_domain::incidents::state::State;
-use pd_domain::service::Integration;
-use pd_pipeline::ingest::{Origin, RejectReason};
+use pd_domain::service::{Integration, RoutingKey};
+use pd_pipeline::ingest::{Origin, RejectReason, Translated};
+use pd_pipeline::keyring::Keyring;
 use tokio::sync::Semaphore;
 
 use super::{Inbound, bad_request, event};
-use crate::encode_all;
 use crate::mail::{Author, Collector, Mail};
+use crate::{Translator, encode_all};
 
 pub(super) const ORIGIN: Origin = Origin { via: "email", key: None };
 /// Of one mail. A mail server sends it again for the others.
 pub(super) const RECIPIENTS_MAX: usize = 20;
-/// Mails that are parsed at a time, and how long one waits for its turn.
+/// Mails that are parsed or translated at a time, and how long one waits for its turn.
 const PARSING_MAX: usize = 2;
 const PARSING_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -34,14 +36,14 @@ pub trait Replies: Send + Sync {
 }
 
 pub(super) struct Limits {
-    parsing: Semaphore,
+    parsing: Arc<Semaphore>,
     /// The present minute, and the mails of each integration in it.
     counts: Mutex<(u64, BTreeMap<IntegrationId, u64>)>,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { parsing: Semaphore::new(PARSING_MAX), counts: Mutex::default() }
+        Self { parsing: Arc::new(Semaphore::new(PARSING_MAX)), counts: Mutex::default() }
     }
 }
 
@@ -50,6 +52,53 @@ pub(super) enum Recipient {
     Integration(Integration),
     /// With the token of a page.
     Reply(String),
+}
+
+impl Recipient {
+    pub(super) fn key(&self) -> Option<RoutingKey> {
+        match self {
+            Self::Integration(integration) => Some(integration.routing_key),
+            Self::Reply(_) => None,
+        }
+    }
+}
+
+/// What a mail means to its integrations.
+struct Translation {
+    /// Without tokens in its subject. A reply needs those in its text: they show where a quotation is.
+    mail: Mail,
+    events: Vec<Translated>,
+    /// With the reason.
+    ignored: Vec<(RoutingKey, &'static str)>,
+}
+
+impl Translation {
+    fn new(
+        mut mail: Mail,
+        integrations: &[(RoutingKey, Arc<Translator>)],
+        keyring: &Keyring,
+        own_domain: Option<&str>,
+    ) -> Self {
+        let without_tokens = |text: &str| keyring.without_tokens(text).into_owned();
+        mail.subject = without_tokens(&mail.subject);
+        let (text, attached_text) = (without_tokens(&mail.text), without_tokens(&mail.attached_text));
+        let alarm = Mail { text, attached_text, ..mail.clone() };
+        let in_loop = alarm.in_loop(own_domain);
+        let (mut events, mut targets, mut ignored) = (Vec::new(), Vec::new(), Vec::new());
+        for (key, translator) in integrations {
+            match in_loop.map_or_else(|| translator.mail(&alarm), Err) {
+                Ok((event, joins_open)) => {
+                    events.push(event);
+                    targets
+                        .push((*key, joins_open.then(|| Directions { joins_open, ..Directions::default() })));
+                }
+                Err(why) => ignored.push((*key, why)),
+            }
+        }
+        let bodies = encode_all(&events).into_iter().zip(targets);
+        let events = bodies.map(|(body, (key, directions))| event(key, alarm.identity(), body, directions));
+        Self { mail, events: events.collect(), ignored }
+    }
 }
 
 impl Inbound {
@@ -87,7 +136,7 @@ impl Inbound {
                 );
             }
             recipients.iter().try_for_each(|it| self.count_mail(it))?;
-            self.deliver_mail(&mail, &recipients, replies).await
+            self.deliver_mail(mail, &recipients, replies).await
         };
         accepted.await.inspect_err(|reason| self.intake().refused(ORIGIN, reason))
     }
@@ -133,16 +182,29 @@ impl Inbound {
         Ok(())
     }
 
-    /// On another thread, since it may take milliseconds.
+    /// Parsing and patterns may take long, and must not delay the threads that take events. `None`: `work` panicked.
+    async fn on_other_thread<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<Option<T>, RejectReason> {
+        let turn = Arc::clone(&self.mail_limits.parsing).acquire_owned();
+        let turn = within(&*self.deps.clock, PARSING_TIMEOUT, turn).await;
+        let turn = turn.ok_or_else(|| RejectReason::unavailable("too many mails are waiting"))?;
+        // The work goes on if its sender hangs up, so it keeps the turn.
+        let done = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
+            work()
+        });
+        Ok(done.await.ok())
+    }
+
     pub(super) async fn parse_mail(
         &self,
         kept: Collector,
         from: Option<String>,
     ) -> Result<Mail, RejectReason> {
-        let turn = within(&*self.deps.clock, PARSING_TIMEOUT, self.mail_limits.parsing.acquire()).await;
-        let _turn = turn.ok_or_else(|| RejectReason::unavailable("too many mails are waiting"))?;
-        let parsed = tokio::task::spawn_blocking(move || Mail::parse(&kept.finish(), from.as_deref())).await;
-        Ok(parsed.unwrap_or_else(|_| Mail {
+        let parsed = self.on_other_thread(move || Mail::parse(&kept.finish(), from.as_deref())).await?;
+        Ok(parsed.unwrap_or_else(|| Mail {
             subject: "A mail that pd could not read".to_owned(),
             author: Author::Program,
             ..Mail::default()
@@ -152,49 +214,34 @@ impl Inbound {
     /// Returns once everything that follows from the mail is durable.
     pub(super) async fn deliver_mail(
         &self,
-        mail: &Mail,
+        mail: Mail,
         recipients: &[Recipient],
         replies: &dyn Replies,
     ) -> Result<(), RejectReason> {
-        let without_tokens = |text: &String| self.deps.keyring.without_tokens(text).into_owned();
-        let (subject, to) = (without_tokens(&mail.subject), mail.to.iter().map(without_tokens).collect());
-        // A reply needs its links: they show where a quotation is. Its own words are cleared when they are stored.
-        let reply = Mail { subject, to, ..mail.clone() };
-        let mail = &Mail { text: without_tokens(&mail.text), ..reply.clone() };
-        let (mut events, mut targets, mut tokens) = (Vec::new(), Vec::new(), Vec::new());
-        let unwanted = mail.unwanted(self.deps.mail_domain.as_deref());
+        let (mut integrations, mut tokens) = (Vec::new(), Vec::new());
         for recipient in recipients {
             match recipient {
                 Recipient::Reply(token) => tokens.push(token),
-                Recipient::Integration(it) => {
-                    match unwanted.map_or_else(|| self.translator(it).mail(mail), Err) {
-                        Ok((event, joins_open)) => {
-                            events.push(event);
-                            targets.push((
-                                it.routing_key,
-                                joins_open.then(|| Directions { joins_open, ..Directions::default() }),
-                            ));
-                        }
-                        Err(why) => self.intake().ignored(
-                            Origin { key: Some(it.routing_key), ..ORIGIN },
-                            &mail.subject,
-                            why,
-                        ),
-                    }
+                Recipient::Integration(integration) => {
+                    integrations.push((integration.routing_key, self.translator(integration)));
                 }
             }
         }
-        let all = encode_all(&events)
-            .into_iter()
-            .zip(targets)
-            .map(|(body, (key, directions))| event(key, mail.identity(), body, directions));
-        let all: Vec<_> = all.collect();
+        let (keyring, own_domain) = (Arc::clone(&self.deps.keyring), self.deps.mail_domain.clone());
+        let translate = move || Translation::new(mail, &integrations, &keyring, own_domain.as_deref());
+        let Translation { mail, events, ignored } = self
+            .on_other_thread(translate)
+            .await?
+            .ok_or_else(|| RejectReason::unavailable("the mail could not be translated"))?;
+        for (key, why) in ignored {
+            self.intake().ignored(Origin { key: Some(key), ..ORIGIN }, &mail.subject, why);
+        }
         // Answers have limits of their own, and must work while events are refused.
-        if !all.is_empty() {
-            self.intake().accept_all(ORIGIN.via, all).await?;
+        if !events.is_empty() {
+            self.intake().accept_all(ORIGIN.via, events).await?;
         }
         for token in tokens {
-            self.answer(&reply, token, replies).await?;
+            self.answer(&mail, token, replies).await?;
         }
         Ok(())
     }

@@ -1,5 +1,5 @@
 //! Keeps the start of each part of a mail while it arrives, so that a large attachment costs no memory, and neither hides
-//! the text after it nor gets the mail refused.
+//! the text after it nor gets the mail refused. Its lines end in LF, whether they came with LF, CR LF, CR CR LF or CR.
 
 /// Maximum size of what is kept of a mail.
 const KEPT_BYTES_MAX: usize = 1 << 20;
@@ -17,22 +17,41 @@ pub struct Collector {
     part_at: usize,
     is_binary: bool,
     parts: usize,
+    /// The CRs that came last. They end lines themselves, unless LF follows.
+    returns: usize,
 }
 
 impl Collector {
     pub fn push(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() && self.parts <= PARTS_MAX {
-            let (piece, rest) = bytes.split_at(memchr::memchr(b'\n', bytes).map_or(bytes.len(), |at| at + 1));
-            let room = KEPT_BYTES_MAX.min(self.line_at + TEXT_BYTES_MAX).saturating_sub(self.kept.len());
-            self.kept.extend_from_slice(&piece[..piece.len().min(room)]);
-            if piece.ends_with(b"\n") {
-                self.end_line();
+            let end = memchr::memchr2(b'\r', b'\n', bytes);
+            let text = &bytes[..end.unwrap_or(bytes.len())];
+            if !text.is_empty() {
+                // One empty line means as much as many.
+                for _ in 0..std::mem::take(&mut self.returns).min(2) {
+                    self.end_line();
+                }
+                self.keep(text);
             }
-            bytes = rest;
+            match end.map(|at| bytes[at]) {
+                Some(b'\r') => self.returns += 1,
+                Some(_) => {
+                    self.returns = 0;
+                    self.end_line();
+                }
+                None => {}
+            }
+            bytes = &bytes[end.map_or(bytes.len(), |at| at + 1)..];
         }
     }
 
+    fn keep(&mut self, bytes: &[u8]) {
+        let room = KEPT_BYTES_MAX.min(self.line_at + TEXT_BYTES_MAX).saturating_sub(self.kept.len());
+        self.kept.extend_from_slice(&bytes[..bytes.len().min(room)]);
+    }
+
     fn end_line(&mut self) {
+        self.keep(b"\n");
         let line = &self.kept[self.line_at..];
         let after = |line: &[u8], start: &str| {
             line.get(..start.len()).is_some_and(|it| it.eq_ignore_ascii_case(start.as_bytes()))

@@ -10,45 +10,48 @@ use pd_base::details::one_line;
 use pd_base::encoding;
 use pd_domain::event::{NAME_CHARS_MAX, SUMMARY_CHARS_MAX, ellipsis};
 
-use super::{Author, Mail, html};
+use super::{Author, Collector, Mail, head, html};
 
 /// Maximum number of addresses in a header, of texts, and of attachments.
 const LISTED_MAX: usize = 50;
-/// Exchange marks its absence notices like any mail of a program, so only the subject tells.
-const ABSENCE_SUBJECTS: [&str; 6] = [
-    "automatic reply:",
-    "out of office",
-    "auto-reply:",
-    "automatische antwort:",
-    "réponse automatique",
-    "respuesta automática:",
-];
+/// How deep mails within mails are read.
+const ATTACHED_DEPTH_MAX: usize = 3;
+
+#[derive(Default)]
+struct Content {
+    text: String,
+    /// Names and types.
+    attachments: Vec<String>,
+    attached_mails: Vec<Vec<u8>>,
+}
 
 impl Mail {
-    /// `raw` is from a [`Collector`](super::Collector). `sender` is that of the envelope, if it is known.
+    /// `raw` is from a [`Collector`]. `sender` is that of the envelope, if it is known.
     pub fn parse(raw: &[u8], sender: Option<&str>) -> Self {
+        Self::parse_at(0, raw, sender)
+    }
+
+    fn parse_at(depth: usize, raw: &[u8], sender: Option<&str>) -> Self {
         let raw = raw.strip_prefix(b"\xef\xbb\xbf").unwrap_or(raw);
         // Mail servers put this line before what they pipe.
         let raw = raw
             .strip_prefix(b"From ")
             .and_then(|rest| rest.splitn(2, |byte| *byte == b'\n').nth(1))
             .unwrap_or(raw);
-        let lines = raw.split_inclusive(|byte| *byte == b'\n');
-        let head_bytes: usize = lines.take_while(|line| !line.trim_ascii().is_empty()).map(<[u8]>::len).sum();
+        let all_text =
+            || Self { text: encoding::decode(raw, None).text.trim().to_owned(), ..Self::default() };
+        let Some((repaired, head_bytes)) = head::repaired(raw) else { return all_text() };
         // Devices write their own encoding into the head, too.
-        let head = format!("{}\n\n", encoding::decode(&raw[..head_bytes], None).text.trim_end());
-        let head = MessageParser::default().parse_headers(&head);
-        let is_known = |it: &mail_parser::Header<'_>| !matches!(it.name, HeaderName::Other(_));
-        let Some(head) = head.filter(|head| !head.parts.is_empty() && head.headers().iter().any(is_known))
-        else {
-            return Self { text: encoding::decode(raw, None).text.trim().to_owned(), ..Self::default() };
-        };
-        let (text, attachments) = content(raw);
+        let head = encoding::decode(&repaired[..head_bytes], None).text;
+        let head = MessageParser::default().parse_headers(head.as_bytes());
+        let Some(head) = head.filter(|head| !head.parts.is_empty()) else { return all_text() };
+        let Content { text, attachments, attached_mails } = content(&repaired);
         let delivered = ["X-Original-To", "Envelope-To", "Delivered-To"].map(|name| header(&head, name));
         let references =
             [head.references(), head.in_reply_to()].into_iter().filter_map(|it| it.as_text_list());
         let mut mail = Self {
-            id: head.message_id().or(head.header_raw("Date")).map(str::to_owned),
+            id: head.message_id().map(str::to_owned),
+            date: Some(header(&head, "Date")).filter(|date| !date.is_empty()),
             references: references.flatten().map(ToString::to_string).collect(),
             from: addresses(head.from()),
             to: delivered
@@ -59,17 +62,35 @@ impl Mail {
                 .collect(),
             subject: ellipsis(&one_line(head.subject().unwrap_or_default()), SUMMARY_CHARS_MAX).to_string(),
             text,
+            attached_text: String::new(),
             attachments,
             author: Author::Person,
             hops: head.header_values(HeaderName::Received).count(),
         };
-        mail.author = author(&mail, &head, sender == Some("") || header(&head, "Return-Path") == "<>");
+        for attached in attached_mails.into_iter().filter(|_| depth < ATTACHED_DEPTH_MAX) {
+            mail.attach(Self::parse_at(depth + 1, &attached, None));
+        }
+        mail.author = Author::of(&mail, &head, sender);
         mail
+    }
+
+    fn attach(&mut self, attached: Self) {
+        let texts = [&self.attached_text, &attached.subject, &attached.text, &attached.attached_text];
+        self.attached_text = paragraphs(texts);
+        self.references.extend(attached.id);
+        if self.subject.is_empty() {
+            self.subject = attached.subject;
+        }
     }
 }
 
+/// Joins those that are not empty.
+pub(super) fn paragraphs<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {
+    texts.into_iter().filter(|text| !text.is_empty()).map(String::as_str).collect::<Vec<_>>().join("\n\n")
+}
+
 /// In lower case; empty if there is none.
-fn header(head: &Message<'_>, name: &str) -> String {
+pub(super) fn header(head: &Message<'_>, name: &str) -> String {
     let found = head.headers_raw().find(|(it, _)| it.eq_ignore_ascii_case(name));
     found.map(|(_, value)| value.trim().to_lowercase()).unwrap_or_default()
 }
@@ -79,43 +100,20 @@ fn addresses(header: Option<&Address<'_>>) -> Vec<String> {
     all.take(LISTED_MAX).map(|it| ellipsis(it, NAME_CHARS_MAX).to_string()).collect()
 }
 
-fn author(mail: &Mail, head: &Message<'_>, has_no_sender: bool) -> Author {
-    let has = |name| !header(head, name).is_empty();
-    let (submitted, precedence) = (header(head, "Auto-Submitted"), header(head, "Precedence"));
-    let subject = mail.subject.to_lowercase();
-    if header(head, "Content-Type").starts_with("multipart/report")
-        || has("X-Failed-Recipients")
-        || mail.from.iter().any(|it| it.to_lowercase().starts_with("mailer-daemon"))
-    {
-        Author::Bounce
-    } else if submitted.starts_with("auto-replied") || precedence == "auto_reply" || has("X-Autoreply") || has("X-Autorespond")
-        || ABSENCE_SUBJECTS.iter().any(|start| subject.starts_with(start))
-        // By itself, an empty sender may be that of a device in which nobody has entered one.
-        || (has_no_sender && !mail.references.is_empty())
-    {
-        Author::AutomaticReply
-    } else if has_no_sender
-        || !matches!(&*submitted, "" | "no")
-        || matches!(&*precedence, "bulk" | "junk" | "list")
-    {
-        Author::Program
-    } else {
-        Author::Person
-    }
-}
-
-/// The text, and the attachments.
-fn content(raw: &[u8]) -> (String, Vec<String>) {
+fn content(raw: &[u8]) -> Content {
     // The library only finds the parts. If it decoded them, it would believe wrong charsets, and recurse into attached
     // mails as deep as a sender likes.
     let parser = MessageParser::new()
         .with_mime_headers()
         .ignore_header(HeaderName::ContentTransferEncoding)
         .default_header_ignore();
-    let Some(message) = parser.parse(raw) else { return Default::default() };
+    let Some(message) = parser.parse(raw) else { return Content::default() };
     let joined = |parts: &mut dyn Iterator<Item = &MessagePart<'_>>| {
-        let texts: Vec<_> =
-            parts.filter(|it| it.is_text()).take(LISTED_MAX).filter_map(|it| text(raw, it)).collect();
+        let texts: Vec<_> = parts
+            .filter(|it| it.is_text() && !is_mail(it))
+            .take(LISTED_MAX)
+            .filter_map(|it| text(raw, it))
+            .collect();
         Some(texts.join("\n").trim().to_owned()).filter(|it| !it.is_empty())
     };
     // A part that was cut, or whose boundary is missing, counts as an attachment there.
@@ -124,6 +122,8 @@ fn content(raw: &[u8]) -> (String, Vec<String>) {
         .or_else(|| joined(&mut message.parts.iter()));
     let attached = message.attachments().filter(|it| !it.is_text() || it.attachment_name().is_some());
     let attachments = attached.take(LISTED_MAX).map(attachment).collect();
+    let attached_mails = message.parts.iter().filter(|part| is_mail(part)).take(LISTED_MAX);
+    let attached_mails = attached_mails.filter_map(|part| attached_mail(raw, part)).collect();
     // Dropping nested mails would recurse, too.
     let mut parts = message.parts;
     while let Some(part) = parts.pop() {
@@ -131,7 +131,17 @@ fn content(raw: &[u8]) -> (String, Vec<String>) {
             parts.extend(inner.parts);
         }
     }
-    (text.unwrap_or_default(), attachments)
+    Content { text: text.unwrap_or_default(), attachments, attached_mails }
+}
+
+fn is_mail(part: &MessagePart<'_>) -> bool {
+    part.is_message() || part.is_content_type("message", "rfc822")
+}
+
+fn attached_mail(raw: &[u8], part: &MessagePart<'_>) -> Option<Vec<u8>> {
+    let mut kept = Collector::default();
+    kept.push(&body(raw, part)?);
+    Some(kept.finish())
 }
 
 fn attachment(part: &MessagePart<'_>) -> String {
@@ -141,18 +151,24 @@ fn attachment(part: &MessagePart<'_>) -> String {
     ellipsis(&one_line(&text), NAME_CHARS_MAX).to_string()
 }
 
-fn text(raw: &[u8], part: &MessagePart<'_>) -> Option<String> {
+/// Without its transfer encoding.
+fn body<'r>(raw: &'r [u8], part: &MessagePart<'_>) -> Option<Cow<'r, [u8]>> {
     let head = MessageParser::default()
         .parse_headers(raw.get(part.offset_header as usize..part.offset_body as usize)?);
     let transfer =
         head.as_ref().and_then(|it| it.parts.first()?.content_transfer_encoding()).unwrap_or_default();
     let body = raw.get(part.offset_body as usize..part.offset_end as usize)?;
-    let bytes = match transfer.to_lowercase().as_str() {
-        "base64" => base64_decode(body),
+    let decoded = match transfer.to_lowercase().as_str() {
+        // The library looks for a head in an encoded mail, and so runs past the next boundary.
+        "base64" => base64_decode(&body[..memchr::memmem::find(body, b"\n--").unwrap_or(body.len())]),
         "quoted-printable" => quoted_printable_decode(body),
         _ => None,
     };
-    let bytes = bytes.as_deref().unwrap_or(body);
+    Some(decoded.map_or(Cow::Borrowed(body), Cow::Owned))
+}
+
+fn text(raw: &[u8], part: &MessagePart<'_>) -> Option<String> {
+    let bytes = &*body(raw, part)?;
     let charset = part.content_type().and_then(|it| it.attribute("charset")).map(str::to_lowercase);
     // These look like ASCII, so they cannot be told by their bytes.
     let seven_bit = charset.as_ref().filter(|it| it.starts_with("iso-2022-jp") || *it == "utf-7");
@@ -160,5 +176,9 @@ fn text(raw: &[u8], part: &MessagePart<'_>) -> Option<String> {
         Some(decode) => Cow::Owned(decode(bytes)),
         None => encoding::decode(bytes, charset.as_deref()).text,
     };
-    Some(if part.is_content_type("text", "html") { html::to_text(&text) } else { text.replace("\r\n", "\n") })
+    Some(if part.is_content_type("text", "html") {
+        html::to_text(&text)
+    } else {
+        text.replace("\r\n", "\n").replace('\r', "\n")
+    })
 }

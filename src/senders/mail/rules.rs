@@ -4,14 +4,15 @@ use std::borrow::Cow;
 
 use pd_base::encoding::truncate_middle;
 use pd_base::integration::settings::{
-    self, ExtractorKind, Fallback, FilterMode, MatchMode, Opening, ParserAction, Part, PredicateKind,
-    Settings,
+    self, AutomaticMail, ExtractorKind, Fallback, FilterMode, MatchMode, Opening, ParserAction, Part,
+    PredicateKind, Settings,
 };
 use pd_domain::event::{EventAction, SUMMARY_CHARS_MAX, ellipsis};
 use regex::{Regex, RegexBuilder, escape};
 use serde_json::Map;
 
-use super::Mail;
+use super::parse::paragraphs;
+use super::{Author, Mail};
 use crate::NewEvent;
 
 /// Maximum length of a mail's text in its event.
@@ -29,6 +30,7 @@ pub(crate) struct Rules {
     opening: Option<Opening>,
     parsers: Vec<Parser>,
     discards: bool,
+    accepts: Vec<AutomaticMail>,
 }
 
 #[derive(Debug)]
@@ -69,10 +71,21 @@ impl Rules {
             opening: given.email_incident_creation.or((!parsers.is_empty()).then_some(Opening::UseRules)),
             parsers,
             discards: given.email_parsing_fallback == Some(Fallback::Discard),
+            accepts: given.email_accepts.clone().unwrap_or_default(),
         })
     }
 
     pub(crate) fn translate(&self, mail: &Mail) -> Result<(NewEvent, bool), &'static str> {
+        match mail.author {
+            Author::Bounce if !self.accepts.contains(&AutomaticMail::Bounces) => {
+                return Err("a bounce; see `email_accepts`");
+            }
+            Author::AutomaticReply if !self.accepts.contains(&AutomaticMail::AutomaticReplies) => {
+                return Err("an automatic reply; see `email_accepts`");
+            }
+            Author::Person | Author::Program | Author::AutomaticReply | Author::Bounce => {}
+        }
+        let mail = &Mail { text: paragraphs([&mail.text, &mail.attached_text]), ..mail.clone() };
         if self.filter.as_ref().is_some_and(|filter| !filter.holds(mail)) {
             return Err("it does not pass the filters");
         }

@@ -67,26 +67,108 @@ fn deep_nesting_does_not_overflow_the_stack() {
 }
 
 #[test]
-fn programs_may_alarm_but_replies_and_loops_may_not() {
-    for (head, opens) in [
-        ("Auto-Submitted: auto-generated\nPrecedence: bulk", true),
-        ("Return-Path: <>", true),
-        ("Message-ID: <pd-1@other.example>", true),
-        ("auto-submitted: Auto-Replied", false),
-        ("Subject: Automatic reply: disk", false),
-        ("Return-Path: <>\nIn-Reply-To: <1@x>", false),
-        ("From: MAILER-DAEMON@example.org", false),
-        ("Content-Type: multipart/report; report-type=delivery-status", false),
-        ("Message-ID: <pd-1@own.example>", false),
-        ("References: <a@b> <pd-incident-Q1@own.example>", false),
-        ("Received: by a\n".repeat(51).trim(), false),
+fn line_ends_and_folds_lose_nothing() {
+    for (raw, subject, text) in [
+        ("From: a@b\rSubject: disk full\r\r91 %\rused\r", "disk full", "91 %\nused"),
+        ("From: a@b\r\r\nSubject: disk full\r\r\n\r\r\n91 %\r\r\nused", "disk full", "91 %\nused"),
+        ("Received: by a\r\nSubject: disk full\r\r91 %\r\n", "disk full", "91 %"),
+        ("Subject: disk\r\n \r\n full\r\n\r\n91 %", "disk full", "91 %"),
+        ("To: a@b\n\t\nSubject: disk full\n\n91 %", "disk full", "91 %"),
+        ("Subject: disk\nfull\nTo: a@b\n\n91 %", "disk full", "91 %"),
+        ("Subject: disk full\n \nHost: db-1\n\n91 %", "disk full", "Host: db-1\n\n91 %"),
+        ("Subject: disk full\n91 % used\nDate: today\n", "disk full", "91 % used\nDate: today"),
+        ("Subject: disk full\nsince 03:00\n\n91 %", "disk full", "since 03:00\n\n91 %"),
+        ("Subject: disk full\nContent-Transfer-Encoding: base64\n\nYQ1i", "disk full", "a\nb"),
     ] {
-        assert_eq!(
-            read(format!("To: a@b\n{head}\n\ntext")).unwanted(Some("own.example")).is_none(),
-            opens,
-            "{head}"
-        );
+        let mail = read(raw);
+        assert_eq!((&*mail.subject, &*mail.text), (subject, text), "{raw:?}");
     }
+}
+
+#[test]
+fn an_attached_mail_belongs_to_an_alarm_and_not_to_a_reply() {
+    let outer = |subject: &str, part: &str| {
+        let text = "--b\nContent-Type: text/plain\n\nsee this\n";
+        format!(
+            "Subject: {subject}\nContent-Type: multipart/mixed; boundary=b\n\n{text}--b\nContent-Type: message/rfc822\n{part}\n--b--\n"
+        )
+    };
+    let encoded = "Content-Transfer-Encoding: base64\n\nU3ViamVjdDogZGlzawoKOTEgJQ==";
+    let html = "\nSubject: disk\nContent-Type: multipart/alternative; boundary=c\n\n--c\nContent-Type: text/html\n\n<p>91 %\n--c--";
+    for (raw, title, body) in [
+        (outer("Fwd", "\nSubject: disk\n\n91 %"), "Fwd", "see this\n\ndisk\n\n91 %"),
+        (outer("", encoded), "disk", "see this\n\ndisk\n\n91 %"),
+        (outer("", html), "disk", "see this\n\ndisk\n\n91 %"),
+        ("Content-Type: message/rfc822\n\nSubject: disk\n\n91 %".to_owned(), "disk", "disk\n\n91 %"),
+    ] {
+        let mail = read(&raw);
+        let (event, _) = translator("email_filters = [{body_regex = '91'}]").unwrap().mail(&mail).unwrap();
+        assert_eq!((&*event.summary, event.details["body"].as_str().unwrap()), (title, body), "{raw}");
+        assert!(!mail.text.contains("91"), "{raw}");
+    }
+}
+
+#[test]
+fn headers_and_envelope_tell_what_is_automatic() {
+    use Author::{AutomaticReply, Bounce, Person, Program};
+    let rule = "X-MS-Exchange-Inbox-Rules-Loop: ann@x";
+    for (sender, head, author) in [
+        ("ups@x", "Subject: Out of office hours: server room door opened", Person),
+        ("ups@x", "Subject: Automatic reply: failed", Person),
+        ("ups@x", "Auto-Submitted: auto-generated\nPrecedence: bulk", Program),
+        ("ann@x", "X-Auto-Response-Suppress: All", Program),
+        ("", "From: ups@x", Program),
+        ("", "From: <>", Program),
+        ("postmaster@x", "From: postmaster@x", Person),
+        ("ann@x", &format!("From: ann@x\n{rule}"), Person),
+        ("", &format!("From: ups@x\n{rule}"), Program),
+        ("", &format!("From: Ann <Ann@x>\n{rule}"), AutomaticReply),
+        ("ann@x", "auto-submitted: Auto-Replied", AutomaticReply),
+        ("ann@x", "X-Autoreply: yes", AutomaticReply),
+        ("ann@x", "X-Apple-Action: VACATION", AutomaticReply),
+        ("ann@x", "Return-Path: <>\nIn-Reply-To: <1@x>", AutomaticReply),
+        ("", "From: Administrator <Postmaster@x>", Bounce),
+        ("MAILER-DAEMON", "From: postmaster@x", Bounce),
+        ("", "From: no-reply@x\nContent-Type: message/rfc822", Bounce),
+        ("ann@x", "From: MAILER-DAEMON@example.org", Bounce),
+        ("ann@x", "Content-Type: multipart/report; report-type=delivery-status", Bounce),
+    ] {
+        let mail = Mail::parse(format!("To: a@b\n{head}\n\ntext").as_bytes(), Some(sender));
+        assert_eq!(mail.author, author, "<{sender}> {head}");
+        for (accepts, accepted) in
+            [("", Person), ("'bounces'", Bounce), ("'automatic_replies'", AutomaticReply)]
+        {
+            let opens = translator(&format!("email_accepts = [{accepts}]")).unwrap().mail(&mail).is_ok();
+            assert_eq!(opens, [Person, Program, accepted].contains(&author), "{accepts}: {head}");
+        }
+    }
+}
+
+#[test]
+fn pages_do_not_loop() {
+    for (head, loops) in [
+        ("Message-ID: <pd-1@other.example>", false),
+        ("Message-ID: <pd-1@own.example>", true),
+        ("References: <a@b> <pd-incident-Q1@own.example>", true),
+        ("Content-Type: message/rfc822\n\nMessage-ID: <pd-1@own.example>", true),
+        ("From: MAILER-DAEMON\n\nMessage-ID: <pd-1@own.example>", true),
+        ("From: logs@x\n\nnot delivered: <pd-1@own.example>", false),
+        ("Received: by a\n".repeat(51).trim(), true),
+    ] {
+        let mail = read(format!("To: a@b\n{head}\n\ntext"));
+        assert_eq!(mail.in_loop(Some("own.example")).is_some(), loops, "{head}");
+    }
+}
+
+#[test]
+fn one_message_id_does_not_make_two_mails_the_same() {
+    let identity = |from: &str, time: &str| {
+        read(format!("Message-ID: <1@ups>\nFrom: {from}\nDate: 5 Jan 2026 {time}\n\non battery")).identity()
+    };
+    assert_eq!(identity("a@x", "03:00"), identity("a@x", "03:00"));
+    assert_ne!(identity("a@x", "03:00"), identity("a@x", "04:00"));
+    assert_ne!(identity("a@x", "03:00"), identity("b@x", "03:00"));
+    assert_eq!(read("Subject: on battery").identity(), None);
 }
 
 #[test]
@@ -135,7 +217,9 @@ fn rules_decide_what_a_mail_does() {
     assert!(translator(&example.replace("incident_key", "key")).unwrap_err().contains("exactly one"));
 }
 
-const PIECES: [&str; 22] = [
+const PIECES: [&str; 24] = [
+    "\r",
+    " ",
     "\n",
     "\r\n",
     "\n\n",
@@ -170,7 +254,9 @@ proptest! {
         piece in 1usize..50,
     ) {
         let raw = pieces.concat();
-        prop_assert_eq!(&collect(&raw, piece), &raw);
+        let kept = collect(&raw, piece);
+        prop_assert_eq!(&kept, &collect(&raw, 4096));
+        prop_assert!(!kept.contains(&b'\r') && (raw.contains(&b'\r') || kept == raw));
         let mail = read(&raw);
         prop_assert!(!mail.subject.contains(['\r', '\n']) && pd_domain::answer::own_words(&mail.text).len() <= mail.text.len() + 3);
     }

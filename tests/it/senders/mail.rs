@@ -53,6 +53,83 @@ fn mails_open_join_and_resolve_and_count_once() {
 }
 
 #[test]
+fn headers_decide_what_is_automatic_and_an_integration_may_accept_it() {
+    let rig = Rig::start_with(CONFIG);
+    rig.add_integration(&["email", "--address", DB]);
+    let accepts = rig.secret_file("accepts.toml", "email_accepts = ['automatic_replies']");
+    rig.add_integration(&["email", "--address", "nas@pd.example.org", "--settings", &accepts]);
+    let (mut client, _) = Client::connect(&rig);
+    for hour in ["03", "03", "04"] {
+        let door = mail("1", "Out of office hours: door opened");
+        expect("250", client.send(DB, format!("Date: 5 Jan 2026 {hour}:00 +0000\r\n{door}")));
+    }
+    for to in [DB, "nas@pd.example.org"] {
+        expect("250", client.send(to, format!("X-Autoreply: yes\r{}", mail("2", "raid").replace('\n', ""))));
+    }
+    for line in ["MAIL FROM:<>", &format!("RCPT TO:<{DB}>"), "DATA"] {
+        client.say(line);
+    }
+    expect(
+        "250",
+        client.say("From: postmaster@example.org\r\nSubject: Undeliverable\r\n\r\nno such user\r\n."),
+    );
+    let door = "triggered Out of office hours: door opened";
+    expect_incidents(&rig, &[door, door, "triggered raid"]);
+    expect_arrivals(&rig, &["an automatic reply", "a bounce"]);
+}
+
+#[test]
+fn any_login_works_and_grants_nothing() {
+    let rig = Rig::start_with(CONFIG);
+    rig.add_integration(&["email", "--address", DB]);
+    let logins: [&[(&str, &str)]; 5] = [
+        &[("AUTH PLAIN AHVwcwBzZWNyZXQ=", "235")],
+        &[("AUTH PLAIN", "334 \r\n"), ("AHVwcwBzZWNyZXQ=", "235")],
+        &[("auth login", "334 VXNlcm5hbWU6"), ("dXBz", "334 UGFzc3dvcmQ6"), ("c2VjcmV0", "235")],
+        &[("AUTH LOGIN dXBz", "334 UGFzc3dvcmQ6"), ("c2VjcmV0", "235")],
+        &[("AUTH CRAM-MD5", "504"), ("AUTH LOGIN", "334"), ("*", "501")],
+    ];
+    for (number, login) in logins.into_iter().enumerate() {
+        let (mut client, _) = Client::connect(&rig);
+        assert!(client.say("EHLO").contains("250-AUTH PLAIN LOGIN\r\n"));
+        for (line, reply) in login {
+            expect(reply, client.say(line));
+        }
+        expect("550", client.send("somebody@example.org", "relayed"));
+        expect("250", client.send(DB, mail(&number.to_string(), "fan")));
+    }
+    expect_incidents(&rig, &["triggered fan"; 5]);
+}
+
+#[test]
+fn a_session_without_a_mail_is_shown() {
+    let rig = Rig::start_with(CONFIG);
+    rig.add_integration(&["email", "--address", DB]);
+    let (mut client, _) = Client::connect(&rig);
+    expect("250", client.send(DB, mail("1", "fan")));
+    expect("221", client.say("QUIT"));
+    let recipient = format!("RCPT TO: {DB} NONSENSE");
+    let sessions: [(&[&str], &str); 7] = [
+        (&[], "after connecting, it closed the connection"),
+        (&["\x16\x03\x01"], "after connecting, it began with TLS"),
+        (&["EHLO ups", "QUIT"], "after its greeting, it quit; if it needs STARTTLS"),
+        (&["HELO ups", "STARTTLS"], "it was told `502 5.5.1 STARTTLS is not offered`"),
+        (&["AUTH LOGIN dXBz", "c2VjcmV0", "c2VjcmV0", "QUIT"], "after AUTH, it quit; it was told `50"),
+        (&["MAIL FROM:<>", &recipient, "QUIT"], "after RCPT, it quit"),
+        (&["MAIL FROM:<>", &recipient, "DATA"], "after DATA, it closed the connection"),
+    ];
+    for (lines, _) in sessions {
+        let (mut client, _) = Client::connect(&rig);
+        for line in lines {
+            client.say(line);
+        }
+    }
+    let shown = expect_output(&rig, "integration watch --once", &sessions.map(|(_, story)| story));
+    assert_eq!(shown.matches("127.0.0.1 sent no mail").count(), sessions.len(), "{shown}");
+    assert!(!shown.contains("c2VjcmV0") && !rig.output().contains("c2VjcmV0"), "{shown}");
+}
+
+#[test]
 fn a_mail_that_cannot_be_stored_is_deferred() {
     let mut rig = Rig::prepare(&format!("{CONFIG}mails_per_minute = 100000"));
     let disk = DiskFaults::install(&mut rig);

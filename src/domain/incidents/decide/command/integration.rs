@@ -7,7 +7,6 @@ use pd_base::integration::settings::Settings;
 
 use super::check::{self, Errors, LABEL_MAX};
 use crate::command::{CommandOutput, NewIntegration, Rejection};
-use crate::format;
 use crate::id::{IntegrationId, ServiceId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
@@ -77,8 +76,8 @@ fn save(
     mut new: Integration,
     setup: &IntegrationSetup,
 ) -> Result<(), Rejection> {
-    if *setup != IntegrationSetup::default() {
-        check::format(draft, format::SENDERS)?;
+    if let Some(needed) = setup.format() {
+        check::format(draft, needed)?;
     }
     new.settings = setup.settings.clone().unwrap_or(new.settings);
     match (&setup.secret, &new.secret) {
