@@ -6,6 +6,7 @@ import tempfile
 import chats
 import clients
 import gateways
+import monitors
 import ntfy
 import senders
 import twilio_sdk
@@ -15,6 +16,10 @@ RUNS = {
     "postfix": senders.postfix,
     "alertmanager": senders.alertmanager,
     "zabbix": senders.zabbix,
+    "monit": monitors.monit,
+    "nagios": monitors.nagios,
+    "apprise": monitors.apprise,
+    "elastalert": monitors.elastalert,
     "slack-sdk": chats.slack,
     "ntfy": ntfy.run,
     "synapse": gateways.synapse,

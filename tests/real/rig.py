@@ -27,7 +27,7 @@ SET_UP = """
 openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.pem -subj /CN=tests -addext keyUsage=keyCertSign
 openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem -subj /CN=pd -CA ca.pem -CAkey ca.key \
   -addext basicConstraints=CA:false \
-  -addext subjectAltName=IP:127.0.0.1,DNS:api.pd.test,DNS:api.pagerduty.com,DNS:events.pagerduty.com
+  -addext subjectAltName=IP:127.0.0.1,{names}
 # Zabbix trusts only the system's file. The mount is in the namespace of this run.
 mount --bind ca.pem /etc/ssl/certs/ca-certificates.crt
 cc -shared -fPIC -fvisibility=hidden -o readonly.so {shim}
@@ -55,7 +55,8 @@ class Rig(ExitStack):
         self.env = {"HOME": home, "PATH": f"{home}:{os.environ['PATH']}", "NODE_PATH": f"{CLIENTS}/node_modules", **trusted}
 
     def serve(self):
-        self.sh(SET_UP.format(shim=shlex.quote(str(HERE.parent / "shim/readonly.c"))))
+        names = ",".join(f"DNS:{name}" for name in os.environ["NAMES"].split())
+        self.sh(SET_UP.format(names=names, shim=shlex.quote(str(HERE.parent / "shim/readonly.c"))))
         self.callback(self.sh, "umount /etc/ssl/certs/ca-certificates.crt")
         self.disk_fault = self.home / "disk-fault"
         shim = {"LD_PRELOAD": "./readonly.so", "READONLY_DIR": f"{self.home}/data", "READONLY_CONTROL": str(self.disk_fault)}
