@@ -13,6 +13,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use strum::VariantArray;
 
+use super::format;
 use super::desired::fold_name;
 use super::event::Severity;
 use super::id::{IntegrationId, ObjectId, PolicyId, ServiceId};
@@ -204,6 +205,16 @@ pub struct IntegrationSetup {
     /// `Some(None)` removes it.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub secret: Option<Option<SigningSecret>>,
+}
+
+impl IntegrationSetup {
+    /// The first format that can store it; `None` if it changes nothing.
+    pub fn format(&self) -> Option<u16> {
+        let Some(settings) = &self.settings else { return self.secret.as_ref().map(|_| format::SENDERS) };
+        let has_order = settings.templates.as_ref().is_some_and(|it| it.changed_at.is_some());
+        let is_new = has_order || settings.email_accepts.is_some() || settings.responders.is_some();
+        Some(if is_new { format::SENDER_ORDER } else { format::SENDERS })
+    }
 }
 
 /// 32 letters or digits; generated ones are lower-case hex. It allows sending events, and nothing else.

@@ -14,7 +14,7 @@ impl Translator {
             let mut kept = Collector::default();
             kept.push(raw);
             let mail = Mail::parse(&kept.finish(), None);
-            let event = mail.unwanted(None).map_or_else(|| self.mail(&mail), Err);
+            let event = mail.in_loop(None).map_or_else(|| self.mail(&mail), Err);
             event.map_or_else(Translation::ignored, |(event, _)| Translation::of([event]))
         } else if let Some(long) = self.long_webhook(kind, raw, None) {
             long
@@ -27,7 +27,8 @@ impl Translator {
                     return json!({"events": [pagerduty::from_v1(&body)]});
                 }
                 _ if is_plain && body["event_action"].is_string() => return json!({"events": [body]}),
-                IntegrationKind::Nagios => Translation::of(pagerduty::nagios(&body)),
+                IntegrationKind::Nagios => pagerduty::nagios(&body)
+                    .map_or_else(Translation::ignored, |event| Translation::of([event])),
                 _ => self.webhook(kind, &body),
             }
         };

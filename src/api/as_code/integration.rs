@@ -66,12 +66,6 @@ pub(crate) fn checked_setup(
     mut settings: Option<Settings>,
     secret: Option<&str>,
 ) -> Result<IntegrationSetup, String> {
-    // An older process that decided the command would drop them silently.
-    if let Some(reason) =
-        format::refusal(state.format, format::SENDERS).filter(|_| settings.is_some() || secret.is_some())
-    {
-        return Err(format!("settings: {reason}"));
-    }
     if let Some(address) = settings.as_mut().and_then(|it| it.integration_email.as_mut())
         && let Some(id) = placeholder_id(address)
     {
@@ -79,15 +73,15 @@ pub(crate) fn checked_setup(
         *address =
             known.ok_or("integration_email: it is hidden and unknown here: write the address itself")?;
     }
-    if let Some(reason) = format::refusal(state.format, format::NAMED_TEAMS)
-        && settings.as_ref().is_some_and(|settings| settings.responders.is_some())
-    {
-        return Err(format!("settings.responders: {reason}"));
-    }
     settings.as_ref().map(Translator::new).transpose()?;
     let secret = secret.map(|plain| keyring.seal_signing_secret(plain, ids)).transpose();
-    Ok(IntegrationSetup {
+    let setup = IntegrationSetup {
         settings: settings.map(Arc::new),
         secret: secret.map_err(|error| format!("secret: {error}"))?,
-    })
+    };
+    // An older process that decided the command would drop them silently.
+    match setup.format().and_then(|needed| format::refusal(state.format, needed)) {
+        Some(reason) => Err(format!("settings: {reason}")),
+        None => Ok(setup),
+    }
 }

@@ -21,7 +21,8 @@ use crate::opsgenie::{self, detail_name, note, words};
 const EDIT_TIMEOUT: Duration = Duration::from_secs(5);
 impl Request<'_> {
     pub(super) async fn write(mut self) -> Answer {
-        let mut directions = Directions { alert: self.position()?, ..Directions::default() };
+        let mut directions =
+            Directions { alert: self.position_or_requested().await?, ..Directions::default() };
         let mut action = EventAction::Acknowledge;
         let (name, update) = match (self.method, self.path.action.as_str()) {
             ("POST", "") if self.path.id.is_empty() => return self.create().await,
@@ -93,7 +94,11 @@ impl Request<'_> {
 
     async fn create(&mut self) -> Answer {
         let state = self.inbound.intake().state();
-        let (event, directions) = opsgenie::create(self.directory(&state), &self.integration, &self.body);
+        let (mut event, directions) = opsgenie::create(self.directory(&state), &self.integration, &self.body);
+        if event.key.is_empty() {
+            // So the id of this request still names the alert when its result is no longer kept.
+            event.key = self.id.to_string();
+        }
         let body = event.encode();
         // The wait for the door must not keep these in memory.
         drop((state, event));
