@@ -13,9 +13,9 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use strum::VariantArray;
 
-use super::format;
 use super::desired::fold_name;
 use super::event::Severity;
+use super::format;
 use super::id::{IntegrationId, ObjectId, PolicyId, ServiceId};
 use super::incidents::table::{Object, object_fields};
 use super::sealed::{Sealed, SealedKey};

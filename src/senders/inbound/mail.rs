@@ -13,7 +13,7 @@ use pd_domain::directions::Directions;
 use pd_domain::id::IntegrationId;
 use pd_domain::incidents::state::State;
 use pd_domain::service::{Integration, RoutingKey};
-use pd_pipeline::ingest::{Origin, RejectReason, Translated};
+use pd_pipeline::ingest::{Content, Origin, RejectReason, Translated};
 use pd_pipeline::keyring::Keyring;
 use tokio::sync::Semaphore;
 
@@ -67,9 +67,8 @@ impl Recipient {
 struct Translation {
     /// Without tokens in its subject. A reply needs those in its text: they show where a quotation is.
     mail: Mail,
+    /// What is ignored comes last.
     events: Vec<Translated>,
-    /// With the reason.
-    ignored: Vec<(RoutingKey, &'static str)>,
 }
 
 impl Translation {
@@ -92,12 +91,15 @@ impl Translation {
                     targets
                         .push((*key, joins_open.then(|| Directions { joins_open, ..Directions::default() })));
                 }
-                Err(why) => ignored.push((*key, why)),
+                Err(why) => {
+                    let content = Content::Ignored { about: alarm.subject.clone(), why: why.to_owned() };
+                    ignored.push(Translated { key: *key, sent_as: None, content });
+                }
             }
         }
         let bodies = encode_all(&events).into_iter().zip(targets);
         let events = bodies.map(|(body, (key, directions))| event(key, alarm.identity(), body, directions));
-        Self { mail, events: events.collect(), ignored }
+        Self { mail, events: events.chain(ignored).collect() }
     }
 }
 
@@ -229,13 +231,10 @@ impl Inbound {
         }
         let (keyring, own_domain) = (Arc::clone(&self.deps.keyring), self.deps.mail_domain.clone());
         let translate = move || Translation::new(mail, &integrations, &keyring, own_domain.as_deref());
-        let Translation { mail, events, ignored } = self
+        let Translation { mail, events } = self
             .on_other_thread(translate)
             .await?
             .ok_or_else(|| RejectReason::unavailable("the mail could not be translated"))?;
-        for (key, why) in ignored {
-            self.intake().ignored(Origin { key: Some(key), ..ORIGIN }, &mail.subject, why);
-        }
         // Answers have limits of their own, and must work while events are refused.
         if !events.is_empty() {
             self.intake().accept_all(ORIGIN.via, events).await?;

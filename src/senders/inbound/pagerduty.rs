@@ -45,10 +45,10 @@ pub(super) async fn nagios(State(inbound): State<Arc<Inbound>>, request: Request
             Ok(event) => accept(&inbound, origin, event.encode(), None).await,
             Err(why) => {
                 // A test with a wrong key must fail like a problem with it would.
-                inbound.integration(origin.key, StatusCode::BAD_REQUEST).await?;
+                let key = inbound.integration(origin.key, StatusCode::BAD_REQUEST).await?.routing_key;
                 let about =
                     format!("{} {}", text(&form["NOTIFICATIONTYPE"]), text(&form["NOTIFICATIONCOMMENT"]));
-                inbound.intake().ignored(origin, about.trim(), &why);
+                inbound.intake().accept_ignored(origin.via, key, about.trim(), &why).await?;
                 Ok(Json(json!({"status": "success", "message": "Event ignored"})).into_response())
             }
         }

@@ -21,7 +21,10 @@ impl Request<'_> {
                             .await?
                     }
                     // Opsgenie does not tell the sender either, and a job must not fail over it.
-                    None => intake.ignored(origin, &format!("ping: {name}"), "no heartbeat has this name"),
+                    None => {
+                        let (key, about) = (self.integration.routing_key, format!("ping: {name}"));
+                        intake.accept_ignored(origin.via, key, &about, "no heartbeat has this name").await?
+                    }
                 }
                 Ok((StatusCode::ACCEPTED, json!({"result": "PONG - Heartbeat received"})))
             }
