@@ -91,7 +91,7 @@ impl Flow {
     /// `scope` holds for the alerts that have no other team: only these get a team's policies.
     pub(super) fn services(&self, out: &mut Builder, mut alert: Alert, scope: &Test) -> usize {
         alert.pass(scope, &self.rewrites);
-        let (rules, closings) = self.policy_rules(out, &alert, scope);
+        let (rules, mut closings) = self.policy_rules(out, &alert, scope);
         let mut routes: Vec<_> =
             self.routes.iter().map(|rule| (rule, rule.filter.as_ref().map(|it| alert.test(it)))).collect();
         routes.retain(|(_, test)| *test != Ok(Test::NEVER));
@@ -101,6 +101,17 @@ impl Flow {
             out.skip(name, "routes by what templates, or actions and policies that are left out, make of an alert; here they see it as it was sent");
         }
         let is_sure = guessed.is_empty() && !self.is_doubtful && !alert.may_be_redirected();
+        // Routes that only close must leave room for those that page.
+        let has_room = out.file.event_rules.as_ref().map_or(0, Vec::len) < RULES_MAX / 2;
+        let is_whole = is_sure && routes.iter().all(|(_, test)| test.is_ok());
+        for closing in closings.extract_if(.., |it| it.when != Test::ALWAYS && !(is_whole && has_room)) {
+            let why = if is_whole {
+                "automatic closing, for which global event rules have no room"
+            } else {
+                UNSURE
+            };
+            out.skip(closing.name, why);
+        }
         let (mut all, mut default) = (Vec::new(), self.default.clone());
         for (rule, test) in routes {
             let mut to = rule.to.clone();

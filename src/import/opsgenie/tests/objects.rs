@@ -198,6 +198,15 @@ fn a_policy_that_maintenance_switches_silences_nothing() {
 }
 
 #[test]
+fn nothing_closes_after_a_route_that_is_left_out() {
+    let mut account = account();
+    account["teams"][2]["routes"][0]["criteria"] = filter("entity matches db.+");
+    let imported = import(account);
+    assert_eq!(imported.result("calm", json!({"entity": "db1"}), now()), "cy");
+    imported.assert_lists(&["automatic closing after", "`close`"]);
+}
+
+#[test]
 fn a_field_of_thousands_is_one_line() {
     let users = (0..25)
         .map(|n| with(user(&format!("u{n:02}")), json!({"quietHours": {"from": 22}, "unused": false})));
