@@ -46,6 +46,9 @@ fn twice(rig: &Rig, kind: &str, command: &str) {
             line("overrides created"),
             line("90 days")
         );
-        assert!(took < MAX && !said.contains(" there, "), "{said}");
+        // The doubles have alerts whose routing differs on purpose.
+        let shifts_differ =
+            said.lines().any(|line| line.contains(" there, ") && !line.contains(", such as `"));
+        assert!(took < MAX && !shifts_differ, "{said}");
     }
 }
