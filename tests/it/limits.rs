@@ -231,6 +231,12 @@ const ROWS: &[(&str, &[Row])] = &[
         "Configuration",
         &[
             ("contact methods of a user", "domain/incidents/decide/command/user", "METHODS_MAX", REFUSED),
+            (
+                "past alerts whose routing an import compares",
+                "import/routing",
+                "ALERTS_MAX",
+                "the latest count",
+            ),
             ("teams", "domain/incidents/decide/command/team", "TEAMS_MAX", REFUSED),
             (
                 "integrations of a service",
