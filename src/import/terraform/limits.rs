@@ -1,0 +1,90 @@
+//! What the provider refuses or changes, although `pd` takes it. As of its version 3.32.
+
+use pd_base::address::{self, PhoneNumber};
+use pd_base::time::Timestamp;
+use pd_wire::configuration::{ContactMethod, DurationValue, Layer, Policy, Schedule};
+
+use crate::layers::{DAY, HOUR, seconds};
+
+/// The only time zones that it takes, by region.
+const ZONES: [(&str, &str); 8] = [
+    ("Africa", "Algiers Cairo Casablanca Harare Johannesburg Monrovia Nairobi"),
+    (
+        "America",
+        "Argentina/Buenos_Aires Bogota Caracas Chicago Chihuahua Denver Godthab Guatemala Guyana Halifax \
+         Indiana/Indianapolis Juneau La_Paz Lima Los_Angeles Mazatlan Mexico_City Monterrey Montevideo \
+         New_York Phoenix Puerto_Rico Regina Santiago Sao_Paulo St_Johns Tijuana",
+    ),
+    (
+        "Asia",
+        "Almaty Baghdad Baku Bangkok Chongqing Colombo Dhaka Hong_Kong Irkutsk Jakarta Jerusalem Kabul \
+         Kamchatka Karachi Kathmandu Kolkata Krasnoyarsk Kuala_Lumpur Kuwait Magadan Muscat Novosibirsk \
+         Rangoon Riyadh Seoul Shanghai Singapore Srednekolymsk Taipei Tashkent Tbilisi Tehran Tokyo \
+         Ulaanbaatar Urumqi Vladivostok Yakutsk Yekaterinburg Yerevan",
+    ),
+    ("Atlantic", "Azores Cape_Verde South_Georgia"),
+    ("Australia", "Adelaide Brisbane Darwin Hobart Melbourne Perth Sydney"),
+    ("Etc", "GMT+12 UTC"),
+    (
+        "Europe",
+        "Amsterdam Athens Belgrade Berlin Bratislava Brussels Bucharest Budapest Copenhagen Dublin Helsinki \
+         Istanbul Kaliningrad Kiev Lisbon Ljubljana London Madrid Minsk Moscow Paris Prague Riga Rome \
+         Samara Sarajevo Skopje Sofia Stockholm Tallinn Vienna Vilnius Volgograd Warsaw Zagreb Zurich",
+    ),
+    (
+        "Pacific",
+        "Apia Auckland Chatham Fakaofo Fiji Guadalcanal Guam Honolulu Majuro Midway Noumea Pago_Pago \
+         Port_Moresby Tongatapu",
+    ),
+];
+
+pub(super) fn takes_zone(name: &str) -> bool {
+    name.split_once('/').is_some_and(|(region, place)| {
+        ZONES.iter().any(|(known, places)| *known == region && places.split(' ').any(|it| it == place))
+    })
+}
+
+/// `None`: it is no whole number of them.
+pub(super) fn minutes(length: &DurationValue) -> Option<u64> {
+    Some(seconds(length)).filter(|seconds| seconds.is_multiple_of(60)).map(|seconds| seconds / 60)
+}
+
+/// `None`: it may refuse the number, as one with a prefix for calls within its country.
+pub(super) fn phone(method: &ContactMethod) -> Option<(u16, String)> {
+    let PhoneNumber { country_code, number } = address::phone(&method.address, method.country_code).ok()?;
+    let code = country_code?;
+    let has_prefix = number.starts_with('0') || [1, 52].contains(&code) && number.starts_with('1');
+    (!has_prefix).then_some((code, number))
+}
+
+/// The error is what it cannot express.
+pub(super) fn check_schedule(schedule: &Schedule) -> Result<(), &'static str> {
+    require(takes_zone(&schedule.time_zone), "its time zone")?;
+    require(!schedule.layers.is_empty(), "a schedule without layers")?;
+    schedule.layers.iter().try_for_each(check_layer)
+}
+
+fn check_layer(layer: &Layer) -> Result<(), &'static str> {
+    let is_minute = |time: &String| Timestamp::parse(time).is_some_and(|at| at.as_millis() % 60_000 == 0);
+    require(layer.end.iter().chain([&layer.rotation_start]).all(is_minute), "times with seconds")?;
+    require((HOUR..=365 * DAY).contains(&seconds(&layer.turn)), "turns below an hour or above 365 days")?;
+    require(!layer.working_days, "turns of working days")
+}
+
+/// The error is what it cannot express.
+pub(super) fn check_policy(policy: &Policy) -> Result<(), &'static str> {
+    check_name(&policy.name)?;
+    require(!policy.name.contains(['\\', '/', '&', '<', '>']), "its name")?;
+    require(policy.teams.iter().flatten().count() <= 1, "several teams")?;
+    require(policy.levels.iter().all(|level| minutes(&level.delay) > Some(0)), "delays with seconds")
+}
+
+/// It wants printable characters, by the tables of its own language: those that are visible here are within them.
+pub(super) fn check_name(name: &str) -> Result<(), &'static str> {
+    let is_printable = |c: char| c == ' ' || c.is_ascii_graphic() || c.escape_debug().len() == 1;
+    require(name.chars().all(is_printable), "its name")
+}
+
+fn require(holds: bool, otherwise: &'static str) -> Result<(), &'static str> {
+    if holds { Ok(()) } else { Err(otherwise) }
+}

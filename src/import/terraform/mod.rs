@@ -1,0 +1,306 @@
+//! Writes users, teams, schedules, policies and services as resources of PagerDuty's Terraform provider.
+//!
+//! Terraform gets what the provider holds exactly. The rest stays in a configuration that `pd apply` adds afterwards,
+//! without changing anything that Terraform compares.
+
+mod hcl;
+mod limits;
+#[cfg(test)]
+mod tests;
+
+use pd_base::time::{Timestamp, parse_time_of_day};
+use pd_wire::configuration::{
+    Configuration, ContactMethod, DAYS, Layer, Policy, Restriction, Schedule, Service, Target, Team, User,
+};
+
+use self::hcl::{Writer, quoted};
+use crate::layers::{DAY, WEEK, seconds};
+
+const HEAD: &str = r#"terraform {
+  required_version = ">= 1.7"
+  required_providers {
+    pagerduty = {
+      source  = "PagerDuty/pagerduty"
+      version = "~> 3.32"
+    }
+  }
+}
+
+variable "pd_url" {
+  type = string
+}
+
+# The token is taken from PAGERDUTY_TOKEN.
+provider "pagerduty" {
+  api_url_override = var.pd_url
+}
+"#;
+
+const PRESENT: &str = r#"
+# The rest takes over what the server has already. It may be deleted after the first apply.
+
+data "pagerduty_users" "present" {}
+
+locals {
+  present = { for user in data.pagerduty_users.present.users : lower(user.email) => user.id }
+}"#;
+
+/// Every server begins with a policy and a service of this name.
+const DEFAULT: &str = "default";
+const LONG_AGO: &str = "2000-01-01T00:00:00Z";
+
+/// The text of `main.tf`, and what is left for `pd apply`.
+pub fn terraform(mut file: Configuration) -> (String, Configuration) {
+    respell(&mut file);
+    let mut out = Writer::default();
+    out.text += HEAD;
+    let users = file.users.as_deref().unwrap_or_default();
+    users.iter().for_each(|it| user(&mut out, it));
+    keep(&mut file.teams, |it| {
+        team(&mut out, it);
+        it.test_before_shift.is_some()
+    });
+    keep(&mut file.schedules, |it| match limits::check_schedule(it) {
+        Ok(()) => {
+            schedule(&mut out, it);
+            false
+        }
+        Err(what) => {
+            out.line(&format!("\n# The provider cannot express {what}: schedules.toml fills this one."));
+            users.iter().take(1).for_each(|anybody| empty_schedule(&mut out, it, &anybody.email));
+            true
+        }
+    });
+    keep(&mut file.escalation_policies, |it| match limits::check_policy(it) {
+        Ok(()) => {
+            policy(&mut out, it);
+            it.hand_off_always || it.levels.iter().any(|level| !level.channels.is_empty())
+        }
+        Err(what) => {
+            left_out(&mut out, "escalation_policies", &it.name, what);
+            true
+        }
+    });
+    for it in file.services.iter().flatten() {
+        let has_policy = out.address("escalation_policy", &it.escalation_policy).ok_or("its policy");
+        match has_policy.and(limits::check_name(&it.name)) {
+            Ok(()) => service(&mut out, it),
+            Err(what) => left_out(&mut out, "services", &it.name, what),
+        }
+    }
+    take_over(&mut out, users);
+    (out.text, file)
+}
+
+/// Says the same in the provider's words. The files get these, too, or they would change what Terraform has set.
+fn respell(file: &mut Configuration) {
+    let zones = file.users.iter_mut().flatten().filter_map(|user| user.time_zone.as_mut());
+    let zones = zones.chain(file.schedules.iter_mut().flatten().map(|schedule| &mut schedule.time_zone));
+    zones.filter(|zone| *zone == "UTC").for_each(|zone| "Etc/UTC".clone_into(zone));
+    let is_always = |it: &Restriction| seconds(&it.duration) >= if it.day.is_some() { WEEK } else { DAY };
+    let layers = file.schedules.iter_mut().flatten().flat_map(|schedule| &mut schedule.layers);
+    layers.filter(|it| it.restrictions.iter().any(is_always)).for_each(|it| it.restrictions.clear());
+    let names = file.escalation_policies.iter_mut().flatten().map(|policy| &mut policy.name);
+    let names = names.chain(file.services.iter_mut().flatten().map(|service| &mut service.name));
+    names.filter(|name| name.eq_ignore_ascii_case(DEFAULT)).for_each(|name| DEFAULT.clone_into(name));
+}
+
+/// An empty list would say that there are none.
+fn keep<T>(list: &mut Option<Vec<T>>, is_needed: impl FnMut(&T) -> bool) {
+    list.get_or_insert_default().retain(is_needed);
+    list.take_if(|list| list.is_empty());
+}
+
+fn left_out(out: &mut Writer, file: &str, name: &str, what: &str) {
+    out.line(&format!("\n# {} is only in {file}.toml: the provider cannot express {what}.", quoted(name)));
+}
+
+/// Without a description the provider writes one of its own.
+fn named(
+    out: &mut Writer,
+    kind: &'static str,
+    (name, description): (&str, &Option<String>),
+    body: impl FnOnce(&mut Writer),
+) {
+    out.resource(kind, name, |out| {
+        out.text("name", name.trim());
+        out.text("description", description.as_deref().unwrap_or_default());
+        body(out);
+    });
+}
+
+fn user(out: &mut Writer, user: &User) {
+    out.resource("user", &user.email, |out| {
+        out.text("name", user.name.trim());
+        out.text("email", &user.email);
+        out.text("role", user.role.as_deref().unwrap_or("user"));
+        out.text("description", user.description.as_deref().unwrap_or_default());
+        user.job_title.iter().for_each(|title| out.text("job_title", title));
+        user.color.iter().for_each(|color| out.text("color", color));
+        let zone = user.time_zone.iter().filter(|zone| limits::takes_zone(zone));
+        zone.for_each(|zone| out.text("time_zone", zone));
+    });
+    user.contact_methods.iter().flatten().for_each(|method| contact_method(out, user, method));
+}
+
+/// With the rules that page by it.
+fn contact_method(out: &mut Writer, user: &User, method: &ContactMethod) {
+    let (country_code, address) = match (method.kind.as_str(), limits::phone(method)) {
+        // The server creates that of the user's own address, so Terraform cannot.
+        ("email", _) if !method.address.eq_ignore_ascii_case(&user.email) => (None, method.address.clone()),
+        ("sms" | "phone", Some((code, number))) => (Some(code), number),
+        _ => return,
+    };
+    let (name, kind) = (format!("{} {}", user.email, method.kind), format!("{}_contact_method", method.kind));
+    out.resource("user_contact_method", &name, |out| {
+        out.reference("user_id", "user", &user.email);
+        out.text("type", &kind);
+        out.text("label", Some(method.label.trim()).filter(|it| !it.is_empty()).unwrap_or(&method.kind));
+        country_code.iter().for_each(|code| out.value("country_code", code));
+        out.text("address", &address);
+        if method.send_short_email {
+            out.value("send_short_email", true);
+        }
+    });
+    let called = format!("{} {}", method.kind, method.address);
+    let rules = user.notification_rules.iter().flatten();
+    for rule in rules.filter(|rule| rule.on.is_none() && rule.contact_method.eq_ignore_ascii_case(&called)) {
+        let Some(delay) = rule.delay.as_ref().map_or(Some(0), limits::minutes) else { continue };
+        out.resource("user_notification_rule", &format!("{name} {}", rule.urgency), |out| {
+            out.reference("user_id", "user", &user.email);
+            out.text("urgency", &rule.urgency);
+            out.value("start_delay_in_minutes", delay);
+            out.block("contact_method", |out| {
+                out.text("type", &kind);
+                out.reference("id", "user_contact_method", &name);
+            });
+        });
+    }
+}
+
+fn team(out: &mut Writer, team: &Team) {
+    named(out, "team", (&team.name, &team.description), |_| {});
+    for member in team.members.iter().flatten() {
+        out.resource("team_membership", &format!("{} {}", team.name, member.user), |out| {
+            out.reference("team_id", "team", &team.name);
+            out.reference("user_id", "user", &member.user);
+            out.text("role", member.role.as_deref().unwrap_or("manager"));
+        });
+    }
+}
+
+/// The provider compares their order, and the server gives them in that of their ids.
+fn teams(out: &mut Writer, names: Option<&[String]>) {
+    match names.unwrap_or_default() {
+        [] => {}
+        one @ [_] => out.value("teams", out.ids("team", one)),
+        several => out.value("teams", format!("sort({})", out.ids("team", several))),
+    }
+}
+
+fn schedule(out: &mut Writer, schedule: &Schedule) {
+    named(out, "schedule", (&schedule.name, &schedule.description), |out| {
+        out.text("time_zone", &schedule.time_zone);
+        teams(out, schedule.teams.as_deref());
+        schedule.layers.iter().for_each(|it| out.block("layer", |out| layer(out, it)));
+    });
+}
+
+fn layer(out: &mut Writer, layer: &Layer) {
+    let instant = |time: &str| Timestamp::parse(time).map_or_else(|| time.to_owned(), Timestamp::to_iso);
+    out.text("name", layer.name.trim());
+    out.text("start", &instant(layer.start.as_deref().unwrap_or(LONG_AGO)));
+    layer.end.iter().for_each(|end| out.text("end", &instant(end)));
+    out.text("rotation_virtual_start", &instant(&layer.rotation_start));
+    out.value("rotation_turn_length_seconds", seconds(&layer.turn));
+    out.value("users", out.ids("user", &layer.users));
+    for it in &layer.restrictions {
+        let start = parse_time_of_day(&it.start).unwrap_or_default();
+        let day = DAYS.iter().position(|day| Some(*day) == it.day.as_deref());
+        out.block("restriction", |out| {
+            out.text("type", if day.is_some() { "weekly_restriction" } else { "daily_restriction" });
+            day.iter().for_each(|day| out.value("start_day_of_week", day + 1));
+            let time = format!("{:02}:{:02}:{:02}", start / 3600, start / 60 % 60, start % 60);
+            out.text("start_time_of_day", &time);
+            out.value("duration_seconds", seconds(&it.duration));
+        });
+    }
+}
+
+/// Gives policies something to refer to. The provider needs a layer; the server drops one that ended so long ago.
+fn empty_schedule(out: &mut Writer, schedule: &Schedule, anybody: &str) {
+    out.resource("schedule", &schedule.name, |out| {
+        out.text("name", schedule.name.trim());
+        out.text("time_zone", "Etc/UTC");
+        out.block("layer", |out| {
+            out.text("start", LONG_AGO);
+            out.text("end", "2000-01-02T00:00:00Z");
+            out.text("rotation_virtual_start", LONG_AGO);
+            out.value("rotation_turn_length_seconds", DAY);
+            out.value("users", out.ids("user", &[anybody.to_owned()]));
+        });
+        out.block("lifecycle", |out| out.value("ignore_changes", "all"));
+    });
+}
+
+fn policy(out: &mut Writer, policy: &Policy) {
+    named(out, "escalation_policy", (&policy.name, &policy.description), |out| {
+        out.value("num_loops", policy.num_loops);
+        teams(out, policy.teams.as_deref());
+        for level in &policy.levels {
+            out.block("rule", |out| {
+                out.value("escalation_delay_in_minutes", seconds(&level.delay) / 60);
+                if level.round_robin {
+                    out.block("escalation_rule_assignment_strategy", |out| out.text("type", "round_robin"));
+                }
+                level.targets.iter().for_each(|it| out.block("target", |out| target(out, it)));
+            });
+        }
+    });
+}
+
+fn target(out: &mut Writer, Target { user, schedule }: &Target) {
+    let (kind, name) = if user.is_some() { ("user", user) } else { ("schedule", schedule) };
+    out.text("type", &format!("{kind}_reference"));
+    out.reference("id", kind, name.as_deref().unwrap_or_default());
+}
+
+fn service(out: &mut Writer, service: &Service) {
+    named(out, "service", (&service.name, &service.description), |out| {
+        out.reference("escalation_policy", "escalation_policy", &service.escalation_policy);
+        for (name, time) in [
+            ("acknowledgement_timeout", &service.acknowledgement_timeout),
+            ("auto_resolve_timeout", &service.auto_resolve_timeout),
+        ] {
+            out.text(name, &time.as_ref().map_or_else(|| "null".to_owned(), |it| seconds(it).to_string()));
+        }
+        // The file for `pd apply` has these.
+        out.block("lifecycle", |out| {
+            out.value("ignore_changes", "[incident_urgency_rule, support_hours, scheduled_actions]");
+        });
+    });
+}
+
+/// Creating these would fail. Which users the server has is known only when Terraform runs.
+fn take_over(out: &mut Writer, users: &[User]) {
+    out.line(PRESENT);
+    for kind in ["escalation_policy", "service"] {
+        let Some(address) = out.address(kind, DEFAULT) else { continue };
+        out.line("");
+        out.block(&format!("data \"pagerduty_{kind}\" \"present\""), |out| out.text("name", DEFAULT));
+        out.line("");
+        out.block("import", |out| {
+            out.value("to", address);
+            out.value("id", format!("data.pagerduty_{kind}.present.id"));
+        });
+    }
+    for user in users {
+        let (address, email) = (out.address("user", &user.email), quoted(&user.email.to_lowercase()));
+        out.line("");
+        out.block("import", |out| {
+            out.value("for_each", format!("try([local.present[{email}]], [])"));
+            out.value("to", address.unwrap_or_default());
+            out.value("id", "each.value");
+        });
+    }
+}
