@@ -45,8 +45,9 @@ locals {
   present = { for user in data.pagerduty_users.present.users : lower(user.email) => user.id }
 }"#;
 
-/// Every server begins with a policy and a service of this name.
-const DEFAULT: &str = "default";
+/// What every server begins with, beside its first user.
+const BUILT_IN: [(&str, &str); 3] =
+    [("escalation_policy", "default"), ("service", "default"), ("service", "pd")];
 const LONG_AGO: &str = "2000-01-01T00:00:00Z";
 
 /// The text of `main.tf`, and what is left for `pd apply`.
@@ -102,7 +103,9 @@ fn respell(file: &mut Configuration) {
     layers.filter(|it| it.restrictions.iter().any(is_always)).for_each(|it| it.restrictions.clear());
     let names = file.escalation_policies.iter_mut().flatten().map(|policy| &mut policy.name);
     let names = names.chain(file.services.iter_mut().flatten().map(|service| &mut service.name));
-    names.filter(|name| name.eq_ignore_ascii_case(DEFAULT)).for_each(|name| DEFAULT.clone_into(name));
+    // The provider looks for them in this spelling.
+    let is_built_in = |name: &&mut String| BUILT_IN.iter().any(|(_, it)| name.eq_ignore_ascii_case(it));
+    names.filter(is_built_in).for_each(|name| name.make_ascii_lowercase());
 }
 
 /// An empty list would say that there are none.
@@ -284,14 +287,14 @@ fn service(out: &mut Writer, service: &Service) {
 /// Creating these would fail. Which users the server has is known only when Terraform runs.
 fn take_over(out: &mut Writer, users: &[User]) {
     out.line(PRESENT);
-    for kind in ["escalation_policy", "service"] {
-        let Some(address) = out.address(kind, DEFAULT) else { continue };
+    for (kind, name) in BUILT_IN {
+        let Some(address) = out.address(kind, name) else { continue };
         out.line("");
-        out.block(&format!("data \"pagerduty_{kind}\" \"present\""), |out| out.text("name", DEFAULT));
+        out.block(&format!("data \"pagerduty_{kind}\" \"{name}\""), |out| out.text("name", name));
         out.line("");
         out.block("import", |out| {
             out.value("to", address);
-            out.value("id", format!("data.pagerduty_{kind}.present.id"));
+            out.value("id", format!("data.pagerduty_{kind}.{name}.id"));
         });
     }
     for user in users {

@@ -45,12 +45,14 @@ fn it_is_written_in_the_provider_s_words_and_takes_over_what_exists() {
         "  role = \"user\"\n  description = \"\"\n  time_zone = \"Etc/UTC\"\n",
         "  time_zone = \"Etc/UTC\"\n  teams = sort([pagerduty_team.web.id, pagerduty_team.db.id])\n",
         "\"pagerduty_escalation_policy\" \"default\" {\n  name = \"default\"\n",
-        "  to = pagerduty_escalation_policy.default\n  id = data.pagerduty_escalation_policy.present.id\n",
+        "  to = pagerduty_escalation_policy.default\n  id = data.pagerduty_escalation_policy.default.id\n",
         "  for_each = try([local.present[\"ann@example.org\"]], [])\n  to = pagerduty_user.ann_example_org\n",
     ] {
         assert!(main.contains(part), "no `{part}` in:\n{main}");
     }
     assert!(!main.contains("data.pagerduty_service") && !main.contains("= null"), "{main}");
+    let (other, _) = write(changed("/services/0/name", json!("pd")));
+    assert!(other.contains("  to = pagerduty_service.pd\n  id = data.pagerduty_service.pd.id\n"), "{other}");
     assert_eq!((rest.teams, rest.schedules, rest.escalation_policies), (None, None, None));
     assert_eq!(
         rest.users.unwrap()[0].time_zone.as_deref(),

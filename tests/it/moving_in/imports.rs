@@ -131,10 +131,8 @@ fn terraform_gets_references_and_names_stay_text() {
     let mut account = opsgenie::account(SIZE);
     account.get_mut("/v2/teams/t2").unwrap()["data"]["name"] = json!("24/7 \"${var.x}\"");
     let (rig, source) = (start(), opsgenie::serve(account));
-    let main = run(
-        &rig,
-        &import("opsgenie", &source, "--to terraform; cat terraform/main.tf terraform/heartbeats.toml"),
-    );
+    ends(&rig, PARTLY, &import("opsgenie", &source, "--to terraform"));
+    let main = run(&rig, "cat terraform/main.tf terraform/heartbeats.toml");
     has(
         &main,
         &[
