@@ -11,19 +11,9 @@ pub(crate) fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or_default()
 }
 
-/// A number above zero: the sources write 0 for what is switched off.
-pub(crate) fn positive(value: &Value) -> Option<u64> {
-    value.as_u64().filter(|number| *number > 0)
-}
-
 /// A text that is not blank, without the spaces around it.
 pub(crate) fn given(value: &Value) -> Option<String> {
     Some(text(value).trim().to_owned()).filter(|it| !it.is_empty())
-}
-
-/// A text that is not empty, as it is written.
-pub(crate) fn verbatim(value: &Value) -> Option<String> {
-    value.as_str().filter(|text| !text.is_empty()).map(str::to_owned)
 }
 
 /// A text in the condition of an event rule.

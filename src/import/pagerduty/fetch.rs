@@ -1,20 +1,24 @@
 //! Reads everything from an account that can be imported.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_client::{Client, Error, Request, Typed};
 use serde_json::{Value, json};
 
-use crate::json::text;
+use crate::json::{id, text};
 use crate::proof::PROVED_FOR;
+use crate::routing::{ALERTS_FOR, ALERTS_MAX};
 
 /// PagerDuty returns no more items of a list.
 const LIST_MAX: usize = 10_000;
 /// Overrides are requested for a year, in several spans, as one request may cover only so much.
 const OVERRIDES_SPAN: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 const OVERRIDES_SPANS: u32 = 4;
+/// Lists of what acts on incidents there and is not imported. Only `pd` has the last.
+const OTHERS: [&str; 5] =
+    ["webhook_subscriptions", "extensions", "incident_workflows", "business_services", "calendars"];
 
 /// An account as the API returned it.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -33,14 +37,24 @@ pub struct Account {
     pub shift_based: Vec<Value>,
     /// Alert grouping settings, each with its services.
     pub grouping: Vec<Value>,
-    /// With their integrations.
+    /// With their integrations, `orchestration`, `rules`, and whether the former is `active` instead of the latter.
     pub services: Vec<Value>,
     /// Current and future maintenance windows.
     pub windows: Vec<Value>,
+    /// Global ones, with their `global` rules and their `router`.
+    pub orchestrations: Vec<Value>,
+    pub rulesets: Vec<Value>,
+    pub priorities: Vec<Value>,
+    /// The latest, each with its first `alert`, and with its `log` if somebody may have changed it.
+    pub incidents: Vec<Value>,
+    /// The configuration, if the source is a `pd`.
+    pub export: Option<Value>,
+    /// The list and the name of each object of which nothing else is read.
+    pub others: Vec<(&'static str, String)>,
     /// Names of the lists that were longer than the API returns.
     pub truncated: Vec<&'static str>,
     /// Lists that this account or key may not read, with the API's message.
-    pub refused: Vec<(&'static str, String)>,
+    pub refused: BTreeMap<&'static str, String>,
 }
 
 /// Reads the account. `progress` gets what is being read, how much of it is done, and the total.
@@ -83,9 +97,7 @@ pub async fn fetch(
             .push(shift_schedule(client, text(&schedule["id"]), now, &mut account.truncated).await?);
     }
     progress("escalation policies", 0, 1);
-    account.policies =
-        list(client, &Request::get("/escalation_policies"), "escalation_policies", &mut account.truncated)
-            .await?;
+    account.policies = policies(client, &mut account.truncated).await?;
     progress("services", 0, 1);
     let services = Request::get("/services")
         .with("include[]", "integrations")
@@ -96,25 +108,154 @@ pub async fn fetch(
     progress("maintenance windows", 0, 1);
     let windows = Request::get("/maintenance_windows").with("filter", "open");
     account.windows = list(client, &windows, "maintenance_windows", &mut account.truncated).await?;
+    let export =
+        account.part(client, "the configuration", "/configuration".to_owned(), "configuration").await?;
+    account.export = Some(export).filter(Value::is_object);
+    if account.export.is_none() {
+        account.read_handoff_rules(client, &mut progress).await?;
+        account.read_event_rules(client, &mut progress).await?;
+    }
+    for name in OTHERS {
+        let objects = account.listed(client, name).await?;
+        let called = |it: &Value| {
+            ["name", "description", "id"].iter().find_map(|field| crate::json::given(&it[field]))
+        };
+        account.others.extend(objects.iter().filter_map(called).map(|called| (name, called)));
+    }
+    let incidents = incidents(client, &account.services, now, &mut progress).await;
+    account.incidents = account.optional("past incidents", incidents)?;
     Ok(account)
 }
 
 impl Account {
-    /// For lists that not every account has: a missing one is empty, and a refused one is recorded instead of failing.
-    fn optional(
-        &mut self,
-        what: &'static str,
-        asked: Result<Vec<Value>, Error>,
-    ) -> Result<Vec<Value>, Error> {
+    /// For what not every account has: what is missing is empty, and a refusal is recorded instead of failing.
+    fn optional<T: Default>(&mut self, what: &'static str, asked: Result<T, Error>) -> Result<T, Error> {
         match asked {
-            Err(Error::NotFound { .. }) => Ok(Vec::new()),
+            Err(Error::NotFound { .. } | Error::PdOnly { .. }) => Ok(T::default()),
             Err(Error::Auth { message } | Error::Refused { message, .. }) => {
-                self.refused.push((what, message));
-                Ok(Vec::new())
+                self.refused.insert(what, message);
+                Ok(T::default())
             }
             other => other,
         }
     }
+
+    /// An optional field of an answer.
+    async fn part(
+        &mut self,
+        client: &Client,
+        what: &'static str,
+        path: String,
+        field: &str,
+    ) -> Result<Value, Error> {
+        let answer = client.send(&Request::get(path)).await.and_then(|answer| answer.json::<Value>());
+        Ok(self.optional(what, answer)?.get_mut(field).map(Value::take).unwrap_or_default())
+    }
+
+    /// An optional list, whose path is its name.
+    async fn listed(&mut self, client: &Client, name: &'static str) -> Result<Vec<Value>, Error> {
+        let objects = list(client, &Request::get(format!("/{name}")), name, &mut self.truncated).await;
+        self.optional(name, objects)
+    }
+
+    /// A `pd` gives them with its users.
+    async fn read_handoff_rules(
+        &mut self,
+        client: &Client,
+        progress: &mut Progress<'_>,
+    ) -> Result<(), Error> {
+        const FIELD: &str = "oncall_handoff_notification_rules";
+        for index in 0..self.users.len() {
+            progress("rules for handoffs", index as u64, self.users.len() as u64);
+            let path = format!("/users/{}/{FIELD}", id(&self.users[index]));
+            self.users[index][FIELD] = self.part(client, "rules for handoffs", path, FIELD).await?;
+        }
+        Ok(())
+    }
+
+    async fn read_event_rules(&mut self, client: &Client, progress: &mut Progress<'_>) -> Result<(), Error> {
+        const WHAT: &str = "event orchestrations";
+        let known =
+            list(client, &Request::get("/event_orchestrations"), "orchestrations", &mut self.truncated).await;
+        for mut orchestration in self.optional(WHAT, known)? {
+            let path = format!("/event_orchestrations/{}", id(&orchestration));
+            let whole = self.part(client, WHAT, path.clone(), "orchestration").await?;
+            orchestration["integrations"] = whole["integrations"].clone();
+            for name in ["global", "router"] {
+                orchestration[name] =
+                    self.part(client, WHAT, format!("{path}/{name}"), "orchestration_path").await?;
+            }
+            self.orchestrations.push(orchestration);
+        }
+        self.rulesets = self.listed(client, "rulesets").await?;
+        self.priorities = self.listed(client, "priorities").await?;
+        for index in 0..self.services.len() {
+            progress("rules of services", index as u64, self.services.len() as u64);
+            let id = id(&self.services[index]);
+            let path = format!("/event_orchestrations/services/{id}");
+            let orchestration = self.part(client, WHAT, path.clone(), "orchestration_path").await?;
+            let active = self.part(client, WHAT, format!("{path}/active"), "active").await?;
+            let rules = match active.as_bool() {
+                Some(true) => Value::Null,
+                _ => self.part(client, "event rules", format!("/services/{id}/rules"), "rules").await?,
+            };
+            let service = &mut self.services[index];
+            (service["orchestration"], service["active"], service["rules"]) = (orchestration, active, rules);
+        }
+        Ok(())
+    }
+}
+
+type Progress<'a> = dyn FnMut(&'static str, u64, u64) + 'a;
+
+/// Plans without round robin refuse to be asked for it.
+async fn policies(client: &Client, cut: &mut Vec<&'static str>) -> Result<Vec<Value>, Error> {
+    let plain = Request::get("/escalation_policies");
+    let whole = plain.clone().with("include[]", "escalation_rule_assignment_strategies");
+    match list(client, &whole, "escalation_policies", cut).await {
+        Err(Error::Auth { .. }) => list(client, &plain, "escalation_policies", cut).await,
+        other => other,
+    }
+}
+
+async fn incidents(
+    client: &Client,
+    services: &[Value],
+    now: Timestamp,
+    progress: &mut Progress<'_>,
+) -> Result<Vec<Value>, Error> {
+    let request = Request::get("/incidents")
+        .with("since", now.minus(ALERTS_FOR).to_iso())
+        .with("until", now.plus(Duration::from_secs(1)).to_iso())
+        .with("sort_by", "created_at:desc");
+    let latest = client.list_at::<Value>(&request, "incidents", ALERTS_MAX).await?.items;
+    let (total, mut found) = (latest.len() as u64, Vec::new());
+    for (done, mut incident) in (0..).zip(latest.into_iter().map(Typed::into_json)) {
+        progress("past incidents", done, total);
+        let path = format!("/incidents/{}", id(&incident));
+        let alerts =
+            Request::get(format!("{path}/alerts")).with("sort_by", "created_at:asc").with("limit", "1");
+        let mut answer: Value = match client.send(&alerts).await {
+            // It has expired since it was listed.
+            Err(Error::NotFound { .. }) => continue,
+            answer => answer?.json()?,
+        };
+        let Some(alert) = answer.pointer_mut("/alerts/0").map(Value::take) else { continue };
+        incident["alert"] = alert;
+        let is_plain = |service: &Value| {
+            service["id"] == incident["service"]["id"]
+                && service["escalation_policy"]["id"] == incident["escalation_policy"]["id"]
+                && service["incident_urgency_rule"]["urgency"] == incident["urgency"]
+        };
+        if !services.iter().any(is_plain) {
+            let log =
+                list(client, &Request::get(format!("{path}/log_entries")), "log_entries", &mut Vec::new())
+                    .await?;
+            incident["log"] = log.into();
+        }
+        found.push(incident);
+    }
+    Ok(found)
 }
 
 async fn list(

@@ -3,209 +3,294 @@
 use std::collections::BTreeMap;
 
 use pd_base::integration::IntegrationKind;
+use pd_base::integration::settings::Settings;
 use pd_base::kind::EVENTS_V2;
+use pd_domain::service::RoutingKey;
 use pd_wire::configuration::{DurationValue, Grouping, Integration, Service, SupportHours, Weekly, Window};
 use serde_json::Value;
 
-use super::{Names, day_name};
+use super::{Account, Names, day_name, minutes, read, seconds, target, team_names, verbatim};
 use crate::builder::Builder;
-use crate::json::{id, items, number, positive, text, verbatim};
+use crate::field::{Field, id, items, number, text};
+use crate::json;
 
-/// The shortest pause that PagerDuty offers, in seconds.
-const PAUSE_MIN: u64 = 120;
+/// The shortest window of a grouping by content that PagerDuty offers, in seconds.
+const WINDOW_MIN: u64 = 300;
 
-/// One that is not carried over is removed from `names`. `settings` are those for grouping, by the id of the service.
-pub(super) fn service(
+/// What the ids of the source have become. Objects that are not carried over are missing.
+pub(super) struct Catalog {
+    pub(super) services: Names,
+    pub(super) policies: Names,
+    /// The names of the service and of the integration, where past alerts can be sent again as events. It also has those
+    /// without a key, to show that their alerts reach nobody.
+    pub(super) integrations: BTreeMap<String, (String, String)>,
+}
+
+impl Catalog {
+    pub(super) fn new(services: Names, policies: Names) -> Self {
+        Self { services, policies, integrations: BTreeMap::new() }
+    }
+}
+
+pub(super) fn services(out: &mut Builder, account: &Account, catalog: &mut Catalog) {
+    let mut settings = BTreeMap::new();
+    for setting in &account.grouping {
+        settings.extend(read(out, "alert grouping settings", setting, grouping_setting));
+    }
+    let mut services = Vec::new();
+    for given in &account.services {
+        let found = read(out, "services", given, |out, it| {
+            // Another `pd` pauses every alert; its export says for how long.
+            let pause = &it["auto_pause_notifications_parameters"];
+            if pause["enabled"] == true && account.export.is_none() {
+                let why =
+                    "pauses of the alerts that PagerDuty takes for transient; here all alerts page at once";
+                out.skip(text(&it["name"]), why);
+            }
+            pause.ignore(&["timeout", "recommended_timeout"]);
+            service(out, it, catalog, &settings)
+        });
+        let Some(service) = found else { continue };
+        let integration = |it| integration(out, &service.name, it, catalog);
+        let integrations = Some(json::items(&given["integrations"]).filter_map(integration).collect());
+        services.push(Service { integrations, ..service });
+    }
+    out.file.services = Some(services);
+}
+
+/// Without its integrations and rules. `settings` are those for grouping, by the id of the service.
+fn service(
     out: &mut Builder,
-    service: &Value,
-    names: &mut Names,
-    policies: &Names,
-    settings: &BTreeMap<String, &Value>,
+    service: &Field,
+    catalog: &mut Catalog,
+    settings: &BTreeMap<String, Option<Grouping>>,
 ) -> Option<Service> {
-    let name = names.get(&id(service)).cloned().unwrap_or_default();
+    service.ignore(&["type", "name", "last_incident_timestamp", "alert_creation"]);
+    // These are read on their own.
+    service.ignore(&["integrations", "orchestration", "active", "rules"]);
+    let name = catalog.services.get(&id(service)).cloned().unwrap_or_default();
     let what = format!("service `{name}`");
-    let Some(policy) = policies.get(&id(&service["escalation_policy"])).cloned() else {
+    let Some(policy) = catalog.policies.get(&target(&service["escalation_policy"])).cloned() else {
+        service.dismiss();
         out.note(&what, "its escalation policy is not carried over");
-        names.remove(&id(service));
+        catalog.services.remove(&id(service));
         return None;
     };
-    let length = |name: &str| positive(&service[name]).map(DurationValue::Seconds);
+    let teams = team_names(out, &service["teams"], &what);
+    let owners = out.file.escalation_policies.iter().flatten().find(|it| it.name == policy);
+    if !teams.iter().all(|team| owners.is_some_and(|it| it.teams.iter().flatten().any(|it| it == team))) {
+        out.skip(&name, "teams of services; here a service belongs to the teams of its policy");
+    }
     let rule = &service["incident_urgency_rule"];
-    let constant = rule["urgency"].as_str().unwrap_or("high").to_owned();
-    let by_hours = text(&rule["type"]) == "use_support_hours";
-    let part = |name: &str| rule[name]["urgency"].as_str().filter(|_| by_hours).map(str::to_owned);
-    let pause = auto_pause(out, &what, &service["auto_pause_notifications_parameters"]);
-    let grouping = match settings.get(&id(service)) {
-        // Settings count seconds.
-        Some(setting) => grouping(out, &what, setting, 1),
-        None => grouping(out, &what, &service["alert_grouping_parameters"], 60),
+    let by_hours = rule["type"].one_of(&[("use_support_hours", true), ("constant", false)]) == Some(true);
+    let constant = verbatim(&rule["urgency"]).unwrap_or_else(|| "high".to_owned());
+    rule.ignore(&["during_support_hours.type", "outside_support_hours.type"]);
+    let part = |name: &str| verbatim(&rule[name]["urgency"]).filter(|_| by_hours);
+    let (parameters, setting) = (&service["alert_grouping_parameters"], settings.get(&id(service)));
+    if setting.is_some() || !parameters.is_default() {
+        // They say the same in an older form.
+        service.ignore(&["alert_grouping", "alert_grouping_timeout"]);
+    }
+    let grouping = match setting {
+        Some(setting) => {
+            parameters.dismiss();
+            setting.clone()
+        }
+        None => grouping(out, &what, parameters, |timeout| seconds(timeout).map(|_| minutes(timeout))),
     };
+    let statuses =
+        ["disabled", "active", "warning", "critical", "maintenance"].map(|it| (it, it == "disabled"));
     Some(Service {
         description: verbatim(&service["description"]),
-        disabled: text(&service["status"]) == "disabled",
+        disabled: service["status"].one_of(&statuses).unwrap_or_default(),
         escalation_policy: policy,
         urgency: Some(if by_hours { "support_hours".to_owned() } else { constant }),
         during_support_hours: part("during_support_hours"),
         outside_support_hours: part("outside_support_hours"),
-        acknowledgement_timeout: length("acknowledgement_timeout"),
-        auto_resolve_timeout: length("auto_resolve_timeout"),
-        reminder_interval: length("reminder_interval"),
-        hand_over_acknowledged: service["hand_over_acknowledged"].as_bool().unwrap_or_default(),
-        reopen_within: length("reopen_within"),
-        auto_pause: pause,
+        acknowledgement_timeout: seconds(&service["acknowledgement_timeout"]),
+        auto_resolve_timeout: seconds(&service["auto_resolve_timeout"]),
+        reminder_interval: seconds(&service["reminder_interval"]),
+        hand_over_acknowledged: service["hand_over_acknowledged"] == true,
+        reopen_within: seconds(&service["reopen_within"]),
         support_hours: hours(&service["support_hours"]),
         urgency_at_start: scheduled_urgency(service, "support_hours_start"),
         urgency_at_end: scheduled_urgency(service, "support_hours_end"),
         grouping,
-        integrations: Some(integrations(out, &what, service)),
-        event_rules: None,
         name,
+        ..Service::default()
     })
 }
 
-fn hours(hours: &Value) -> Option<SupportHours> {
+fn hours(hours: &Field) -> Option<SupportHours> {
     let days = days(&hours["days_of_week"]);
-    (!days.is_empty()).then(|| SupportHours {
-        time_zone: text(&hours["time_zone"]).to_owned(),
-        days,
-        start: text(&hours["start_time"]).to_owned(),
-        end: text(&hours["end_time"]).to_owned(),
+    (!days.is_empty() && (hours["type"].is_default() || hours["type"] == "fixed_time_per_day")).then(|| {
+        SupportHours {
+            time_zone: text(&hours["time_zone"]).to_owned(),
+            days,
+            start: text(&hours["start_time"]).to_owned(),
+            end: text(&hours["end_time"]).to_owned(),
+        }
     })
 }
 
-fn days(numbers: &Value) -> Vec<String> {
+fn days(numbers: &Field) -> Vec<String> {
     items(numbers).filter_map(day_name).collect()
 }
 
-fn scheduled_urgency(service: &Value, edge: &str) -> Option<String> {
-    let action = items(&service["scheduled_actions"]).find(|action| text(&action["at"]["name"]) == edge);
-    action.and_then(|action| action["to_urgency"].as_str()).map(str::to_owned)
+fn scheduled_urgency(service: &Field, edge: &str) -> Option<String> {
+    let fits = |it: &&Field| it["type"] == "urgency_change" && it["at"]["name"] == edge;
+    let action = items(&service["scheduled_actions"]).find(fits)?;
+    action.ignore(&["at.type"]);
+    verbatim(&action["to_urgency"])
 }
 
-/// How long alerts are paused before they page. 0 means the pause that PagerDuty recommends.
-fn auto_pause(out: &mut Builder, what: &str, given: &Value) -> Option<DurationValue> {
-    if given["enabled"] != true {
-        return None;
-    }
-    let some = |name: &str| positive(&given[name]);
-    let seconds = some("timeout").or_else(|| some("recommended_timeout")).unwrap_or_else(|| {
-        let why = "the recommended pause before notifications, which PagerDuty did not name";
-        out.note(what, &format!("{why}: it is {} minutes here", PAUSE_MIN / 60));
-        PAUSE_MIN
-    });
-    Some(DurationValue::Seconds(seconds))
-}
-
-/// Services and settings differ only in the `unit`, in seconds, of the timeout of a grouping by time alone.
-fn grouping(out: &mut Builder, what: &str, given: &Value, unit: u64) -> Option<Grouping> {
+/// Alerts that join an incident page nobody, so none may join here that might not have joined there. Services and settings
+/// differ only in the unit of the `timeout` of a grouping by time alone.
+fn grouping(
+    out: &mut Builder,
+    what: &str,
+    given: &Field,
+    timeout: fn(&Field) -> Option<DurationValue>,
+) -> Option<Grouping> {
     let config = &given["config"];
-    let some = |name: &str| positive(&config[name]);
-    match given["type"].as_str()? {
-        "time" => {
-            let within = some("timeout").map(|time| DurationValue::Seconds(time.saturating_mul(unit)));
-            Some(Grouping { fields: None, any: false, within })
-        }
-        kind @ ("content_based" | "content_based_intelligent") => {
-            if kind == "content_based_intelligent" {
-                out.note(what, "the intelligent part of its grouping of alerts: it goes by the fields alone");
-            }
-            Some(Grouping {
-                fields: Some(items(&config["fields"]).filter_map(Value::as_str).map(str::to_owned).collect()),
-                any: text(&config["aggregate"]) == "any",
-                within: some("time_window")
-                    .or_else(|| some("recommended_time_window"))
-                    .map(DurationValue::Seconds),
-            })
+    let (window, recommended) =
+        (seconds(&config["time_window"]), seconds(&config["recommended_time_window"]));
+    let any = config["aggregate"].one_of(&[("any", true), ("all", false)]).unwrap_or_default();
+    let (fields, timeout) =
+        (items(&config["fields"]).filter_map(verbatim).collect(), timeout(&config["timeout"]));
+    let grouping = match given["type"].as_str()? {
+        "time" => Grouping { fields: None, any: false, within: timeout },
+        "content_based" => {
+            let within = window.or(recommended).unwrap_or_else(|| {
+                out.note(
+                    what,
+                    "the window of its grouping, which the API did not name: it is 5 minutes here",
+                );
+                DurationValue::Seconds(WINDOW_MIN)
+            });
+            Grouping { fields: Some(fields), any, within: Some(within) }
         }
         other => {
-            out.note(what, &format!("{other} grouping of alerts: nobody could say why alerts were joined"));
-            None
+            given.dismiss();
+            out.note(what, &format!("{other} grouping of alerts: here each alert pages"));
+            return None;
         }
+    };
+    if !config.is_understood() {
+        out.note(what, "a grouping of alerts that is not understood: here each alert pages");
+        return None;
     }
+    Some(grouping)
 }
 
-/// Settings by the id of the service. One setting may join alerts of several services.
-pub(super) fn grouping_settings<'a>(out: &mut Builder, settings: &'a [Value]) -> BTreeMap<String, &'a Value> {
-    let mut found = BTreeMap::new();
-    for setting in settings {
-        let services: Vec<&Value> = items(&setting["services"]).collect();
-        if services.len() > 1 {
-            let why =
-                format!("it joins alerts of {} services; here each service groups its own", services.len());
-            out.note(&format!("alert grouping setting `{}`", text(&setting["name"])), &why);
-        }
-        found.extend(services.into_iter().map(|service| (id(service), setting)));
+/// The grouping by the id of the service. One setting may join alerts of several services.
+fn grouping_setting(out: &mut Builder, setting: &Field) -> Vec<(String, Option<Grouping>)> {
+    setting.ignore(&["description"]);
+    let what = format!("alert grouping setting `{}`", text(&setting["name"]));
+    let services = items(&setting["services"]);
+    if services.len() > 1 {
+        out.note(
+            &what,
+            &format!("it joins alerts of {} services; here each service groups its own", services.len()),
+        );
     }
-    found
+    let grouping = grouping(out, &what, setting, seconds);
+    services.map(|service| (target(service), grouping.clone())).collect()
 }
 
-fn integrations(out: &mut Builder, what: &str, service: &Value) -> Vec<Integration> {
-    let mut found = Vec::new();
-    for integration in items(&service["integrations"]) {
-        let name =
-            integration["name"].as_str().or(integration["summary"].as_str()).unwrap_or("Events").to_owned();
-        if integration["integration_email"].is_string() {
-            match mail_integration(&name, integration) {
-                Ok(integration) => {
-                    out.note(
-                        what,
-                        &format!(
-                            "the delivery of mail to `{name}`: its senders must reach this installation"
-                        ),
-                    );
-                    found.push(integration);
-                }
-                Err(error) => out.note(what, &format!("the integration `{name}`: {error}")),
-            }
-            continue;
+fn integration(
+    out: &mut Builder,
+    service: &str,
+    given: &Value,
+    catalog: &mut Catalog,
+) -> Option<Integration> {
+    let what = format!("service `{service}`");
+    let name = given["name"].as_str().or(given["summary"].as_str()).unwrap_or("Events").to_owned();
+    let is_mail = given["integration_email"].is_string();
+    let is_setting = |field: &str| field.contains("email") || field == "templates";
+    let (kind, key) = read(out, "integrations", given, |out, it| {
+        it.ignore(&["type", "name", "service", "vendor"]);
+        it.entries().filter(|(field, _)| is_setting(field)).for_each(|(_, setting)| setting.dismiss());
+        if it["signed"] == true {
+            out.note(
+                &what,
+                &format!("the secret of `{name}`: until it is set again, requests need no signature"),
+            );
         }
-        let Some(key) = integration["integration_key"].as_str().filter(|key| key.len() == 32) else {
-            out.note(what, &format!("the integration `{name}`, which has no key of 32 characters"));
-            continue;
-        };
-        let kind = text(&integration["type"]);
-        let kind = kind.strip_suffix("_reference").unwrap_or(kind);
-        found.push(Integration {
-            name,
-            kind: (!kind.is_empty() && kind != EVENTS_V2).then(|| kind.to_owned()),
-            key: Some(key.to_owned()),
-            ..Integration::default()
-        });
+        let kind = text(&it["type"]);
+        (kind.strip_suffix("_reference").unwrap_or(kind).to_owned(), key(&it["integration_key"]))
+    });
+    let fields = given.as_object().into_iter().flatten();
+    let fields = fields.filter(|(field, _)| if is_mail { is_setting(field) } else { *field == "templates" });
+    let settings = serde_json::from_value::<Settings>(fields.map(|(name, it)| (name, it.clone())).collect());
+    let settings = match settings {
+        Ok(settings) => Some(settings).filter(|it| !it.is_empty()),
+        Err(error) => {
+            out.note(&what, &format!("the integration `{name}`: {error}"));
+            return None;
+        }
+    };
+    if is_mail {
+        out.note(
+            &what,
+            &format!("the delivery of mail to `{name}`: its senders must reach this installation"),
+        );
+        let kind = Some(IntegrationKind::Email.type_name().to_owned());
+        return Some(Integration { name, kind, settings, ..Integration::default() });
     }
-    found
+    let sender = IntegrationKind::of_type(&kind);
+    if !kind.is_empty() && sender.type_name() != kind {
+        let why = format!(
+            "the format of `{name}` ({kind}): try its sender, which may need a webhook with templates"
+        );
+        out.note(&what, &why);
+    } else if settings.is_none() && sender != IntegrationKind::Opsgenie {
+        catalog.integrations.insert(json::id(given), (service.to_owned(), name.clone()));
+    }
+    if key.is_none() {
+        out.note(&what, &format!("the integration `{name}`, which has no key of 32 characters"));
+    }
+    let kind = (!kind.is_empty() && kind != EVENTS_V2).then_some(kind);
+    Some(Integration { name, kind, key: Some(key?), settings, secret: None })
 }
 
-pub(super) fn window(out: &mut Builder, window: &Value, service_names: &Names) -> Option<Window> {
+/// `None`: it is hidden, or no key here.
+pub(super) fn key(field: &Field) -> Option<String> {
+    verbatim(field).filter(|key| key.parse::<RoutingKey>().is_ok())
+}
+
+pub(super) fn window(out: &mut Builder, window: &Field, catalog: &Catalog) -> Option<Window> {
+    window.ignore(&["type", "sequence_number", "created_by", "teams", "status", "recurrence.type"]);
     let description = text(&window["description"]).to_owned();
     let what = format!("maintenance window `{description}`");
     let mut services = Vec::new();
     for service in items(&window["services"]) {
-        match service_names.get(&id(service)) {
+        match catalog.services.get(&target(service)) {
             Some(name) => services.push(name.clone()),
             None => out.note(&what, "a service that is not carried over"),
         }
     }
-    let when = window["condition"].as_str().map(str::to_owned);
-    if services.is_empty() && when.is_none() {
+    // Only `pd` has conditions and recurring windows. One with a condition and no services covers them all.
+    let when = verbatim(&window["condition"]);
+    if services.is_empty() && (when.is_none() || items(&window["services"]).len() > 0) {
+        window.dismiss();
         out.note(&what, "it is for no service");
         return None;
     }
-    // Only `pd` has recurring windows.
     let recurrence = &window["recurrence"];
     let weekly = recurrence.is_object().then(|| Weekly {
         time_zone: text(&recurrence["time_zone"]).to_owned(),
         days: days(&recurrence["days_of_week"]),
         start: text(&recurrence["start_time_of_day"]).to_owned(),
         duration: DurationValue::Seconds(number(&recurrence["duration_seconds"])),
-        until: recurrence["until"].as_str().map(str::to_owned),
+        until: verbatim(&recurrence["until"]),
     });
-    let once = |name: &str| window[name].as_str().filter(|_| weekly.is_none()).map(str::to_owned);
-    Some(Window { start: once("start_time"), end: once("end_time"), description, services, when, weekly })
-}
-
-fn mail_integration(name: &str, given: &Value) -> serde_json::Result<Integration> {
-    let fields = given.as_object().into_iter().flatten().filter(|(name, _)| name.contains("email"));
-    let settings = serde_json::from_value(fields.map(|(name, value)| (name, value.clone())).collect())?;
-    let kind = Some(IntegrationKind::Email.type_name().to_owned());
-    Ok(Integration { name: name.to_owned(), kind, settings: Some(settings), ..Integration::default() })
+    let [start, end] =
+        ["start_time", "end_time"].map(|it| verbatim(&window[it]).filter(|_| weekly.is_none()));
+    window.ignore(&super::HEAD);
+    if !window.is_understood() {
+        out.note(&what, "it has fields that are not understood, so alerts page during it");
+        return None;
+    }
+    Some(Window { start, end, description, services, when, weekly })
 }

@@ -8,11 +8,39 @@ use pd_base::zone::Zone;
 use pd_wire::configuration::{Layer, Schedule};
 use serde_json::Value;
 
-use super::{rotation, schedule_head, schedule_name};
+use super::{read, rotation, schedule_head};
 use crate::Shift;
 use crate::builder::Builder;
+use crate::field::{self, Field};
 use crate::json::{id, items, text, time};
 use crate::layers::{Part, add_shifts, overlap};
+
+/// What this file and [`rotation`] read of a rotation's events and of overrides.
+const EVENT_FIELDS: [&str; 12] = [
+    "type",
+    "name",
+    "start_time.date_time",
+    "start_time.time_zone",
+    "end_time.date_time",
+    "end_time.time_zone",
+    "effective_since",
+    "effective_until",
+    "recurrence",
+    "assignment_strategy.shifts_per_member",
+    "assignment_strategy.members.type",
+    "assignment_strategy.members.user_id",
+];
+const OVERRIDE_FIELDS: [&str; 7] = [
+    "type",
+    "rotation_id",
+    "custom_shift_id",
+    "start_time",
+    "end_time",
+    "overridden_member",
+    "overriding_member",
+];
+const STRATEGIES: [(&str, ()); 2] =
+    [("rotating_member_assignment_strategy", ()), ("every_member_assignment_strategy", ())];
 
 /// Where the layers of a part come from. The parts without layers come after those that have an origin.
 struct Origin {
@@ -23,8 +51,8 @@ struct Origin {
 
 /// Adds the schedules that one becomes.
 pub(super) fn schedule(out: &mut Builder, schedule: &Value) {
-    let (name, own_zone) = (schedule_name(out, schedule), text(&schedule["time_zone"]));
-    let what = format!("schedule `{name}`");
+    let head = read(out, "schedules", schedule, head);
+    let (what, own_zone) = (format!("schedule `{}`", head.name), head.time_zone.as_str());
     let (mut parts, mut origins, mut single) = (Vec::new(), Vec::new(), BTreeSet::new());
     for rotation in items(&schedule["rotations"]) {
         match turns(out, rotation, &what, own_zone) {
@@ -42,7 +70,6 @@ pub(super) fn schedule(out: &mut Builder, schedule: &Value) {
     add_shifts(&mut parts, shifts(out, schedule, &single, &what));
     parts.resize_with(parts.len().max(1), Part::default);
     overrides(out, schedule, &single, &mut parts, &origins, &what);
-    let head = schedule_head(out, schedule, name);
     let mut names = Vec::new();
     for (index, part) in parts.into_iter().enumerate() {
         let name = if index == 0 { head.name.clone() } else { out.free_name(Kind::Schedule, &head.name) };
@@ -56,6 +83,17 @@ pub(super) fn schedule(out: &mut Builder, schedule: &Value) {
         out.note(&what, &format!("{why}: policies page {} with it", more.join(", ")));
     }
     out.name_schedule(id(schedule), names);
+}
+
+/// Leaves unread what no function here knows.
+fn head(out: &mut Builder, schedule: &Field) -> Schedule {
+    schedule["overrides"].ignore(&OVERRIDE_FIELDS);
+    schedule["rotations"].ignore(&["type"]);
+    for event in field::items(&schedule["rotations"]).flat_map(|rotation| field::items(&rotation["events"])) {
+        event.ignore(&EVENT_FIELDS);
+        event["assignment_strategy"]["type"].one_of(&STRATEGIES);
+    }
+    schedule_head(out, schedule)
 }
 
 /// The layers of a rotation with their time zones, in one group for each user who is on call at the same time.

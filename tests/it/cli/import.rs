@@ -9,6 +9,7 @@ use pd_base::clock::{Clock as _, SystemClock};
 use serde_json::{Value, json};
 
 use super::mock_pagerduty::{MockPagerDuty, TOKEN};
+use super::mock_pagerduty_account::ORCHESTRATION_KEY;
 use pd_kit::rig::Rig;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,10 +39,35 @@ async fn shift_based_schedules_and_what_refers_to_them_are_taken_over() {
             "policies page `primary (2)` with it",
             "schedule `managers`: `Monthly` has turns of a month or a year, which layers do not have; the shifts of the next year are carried over as overrides",
             "schedule `directors`: the API did not give it; it is made without layers",
+            "takes for transient; here all alerts page at once: `shop`",
+            "extensions: `chat`",
+            "incident_workflows: the API refused them",
+            "came before orchestrations; here their alerts page: `api`",
+            "routing is the same for 1 of the latest 2 alerts",
+            "such as `till7`: policy `web` with high urgency there, policy `Not routed` with high urgency here",
         ] {
             assert!(said.contains(words), "no `{words}` in\n{said}");
         }
-        assert!(!said.contains("not there any more"), "{said}");
+        assert!(!said.contains("not there any more") && !said.contains("not understand"), "{said}");
+        let bob = &rig.list("/users?query=bob&include[]=notification_rules", "users")[0];
+        assert_eq!(bob["oncall_handoff_notification_rules"][0]["notify_advance_in_minutes"], 60);
+        for (number, (source, is_held)) in (1..).zip([("lab", true), ("web-1", false)]) {
+            let payload =
+                json!({"summary": format!("cart of {source}"), "source": source, "severity": "error"});
+            let event =
+                json!({"routing_key": ORCHESTRATION_KEY, "event_action": "trigger", "payload": payload});
+            assert_eq!(
+                rig.request("POST", "/v2/enqueue", Some(event.to_string().as_bytes())).unwrap().status,
+                202
+            );
+            let path = format!("/incidents/{number}");
+            rig.wait_until("the incident opens", Duration::from_secs(60), || rig.get(&path).status == 200);
+            let incident = rig.get(&path).json()["incident"].take();
+            assert_eq!(
+                (&incident["service"]["summary"], incident["hold"].is_object()),
+                (&json!("shop"), is_held)
+            );
+        }
 
         let schedule = |name: &str| {
             let found = rig.list("/schedules", "schedules");
@@ -84,7 +110,7 @@ async fn shift_based_schedules_and_what_refers_to_them_are_taken_over() {
         assert_eq!(levels, [json!(["primary", "primary (2)"]), json!(["managers"]), json!(["directors"])]);
         let service = |name: &str| rig.list(&format!("/services?query={name}"), "services")[0].clone();
         let (shop, api) = (service("shop"), service("api"));
-        assert_eq!(shop["auto_pause_notifications_parameters"], json!({"enabled": true, "timeout": 300}));
+        assert_eq!(shop["auto_pause_notifications_parameters"]["enabled"], false);
         let grouping = &shop["alert_grouping_parameters"];
         assert_eq!(grouping["config"]["fields"], json!(["source", "component"]), "{grouping}");
         assert_eq!(grouping["config"]["time_window"], 600, "{grouping}");

@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use pd_base::time::Timestamp;
 use serde_json::{Value, json};
 
+pub(super) const ORCHESTRATION_KEY: &str = "R0123456789ABCDEFGHIJKLMNOPQRSTU";
 const MONTH: Duration = Duration::from_secs(30 * 86_400);
 
 /// A response: one object, or a list with the query parameters that it accepts.
@@ -22,7 +23,8 @@ pub(super) enum AccountResponse {
 fn user(id: &str, name: &str) -> Value {
     let email = format!("{}@example.org", name.to_lowercase());
     json!({"id": id, "type": "user", "name": name, "email": email, "role": "user", "time_zone": "Europe/Berlin",
-        "contact_methods": [], "notification_rules": []})
+        "contact_methods": [{"id": "PMAIL", "type": "email_contact_method", "address": email}],
+        "notification_rules": []})
 }
 
 fn members(ids: &[&str]) -> Value {
@@ -159,6 +161,10 @@ pub(super) fn respond(parts: &[&str], query: &[(String, String)]) -> Option<Acco
             overrides(id, query),
             &["since", "until", "overflow", "time_zone"],
         ),
+        // Its plan has no round robin.
+        ["escalation_policies"] if query.iter().any(|(key, _)| key == "include[]") => {
+            AccountResponse::Refused(StatusCode::FORBIDDEN)
+        }
         ["escalation_policies"] => {
             let rules = json!([
                 target("PSHIFT1", "schedule_v3_reference", "primary"),
@@ -175,6 +181,61 @@ pub(super) fn respond(parts: &[&str], query: &[(String, String)]) -> Option<Acco
         }
         ["alert_grouping_settings"] => AccountResponse::Settings,
         ["maintenance_windows"] => AccountResponse::Pages("maintenance_windows", vec![], &["filter"]),
+        ["users", "PUSER02", "oncall_handoff_notification_rules"] => {
+            let rule = json!({"handoff_type": "oncall", "notify_advance_in_minutes": 60, "contact_method": {"id": "PMAIL"}});
+            AccountResponse::One("oncall_handoff_notification_rules", json!([rule]))
+        }
+        ["extensions"] => AccountResponse::Pages("extensions", vec![json!({"name": "chat"})], &[]),
+        ["incident_workflows"] => AccountResponse::Refused(StatusCode::PAYMENT_REQUIRED),
+        _ => return routing(parts),
+    })
+}
+
+/// An orchestration that routes to `shop`, which has rules of its own, and two incidents that came that way.
+fn routing(parts: &[&str]) -> Option<AccountResponse> {
+    let rules = |rules: &[(&str, Value)], otherwise: Value| {
+        let rule = |(when, actions): &(&str, Value)| json!({"conditions": [{"expression": when}], "actions": actions});
+        let sets = json!([{"id": "start", "rules": Value::from_iter(rules.iter().map(rule))}]);
+        AccountResponse::One("orchestration_path", json!({"sets": sets, "catch_all": {"actions": otherwise}}))
+    };
+    let (shop, to_shop) = (json!({"id": "PSERVIC"}), json!({"route_to": "PSERVIC"}));
+    Some(match parts {
+        ["event_orchestrations"] => {
+            AccountResponse::Pages("orchestrations", vec![json!({"id": "E1", "name": "all"})], &[])
+        }
+        ["event_orchestrations", "E1"] => {
+            let integration =
+                json!({"label": "monitoring", "parameters": {"routing_key": ORCHESTRATION_KEY}});
+            AccountResponse::One("orchestration", json!({"integrations": [integration]}))
+        }
+        ["event_orchestrations", "E1", "global"] => rules(&[], json!({})),
+        ["event_orchestrations", "E1", "router"] => rules(
+            &[
+                ("event.summary matches part 'CART'", to_shop.clone()),
+                ("event.summary matches regex 'till[0-9]'", to_shop),
+            ],
+            json!({"route_to": "unrouted"}),
+        ),
+        ["event_orchestrations", "services", "PSERVIC"] => {
+            rules(&[("event.source == 'lab'", json!({"suppress": true}))], json!({}))
+        }
+        ["event_orchestrations", "services", id, "active"] => {
+            AccountResponse::One("active", json!(*id == "PSERVIC"))
+        }
+        ["services", "PSERV02", "rules"] => AccountResponse::Pages("rules", vec![json!({"id": "OLD"})], &[]),
+        ["incidents"] => {
+            let incident = |id| json!({"id": id, "service": shop, "escalation_policy": {"id": "PPOLICY"}, "urgency": "high"});
+            AccountResponse::Pages(
+                "incidents",
+                ["cart", "till7"].map(incident).into(),
+                &["since", "until", "sort_by"],
+            )
+        }
+        ["incidents", id, "alerts"] => {
+            let alert = json!({"summary": id, "service": shop, "severity": "error", "created_at": "2026-01-05T07:00:00Z"});
+            AccountResponse::Pages("alerts", vec![alert], &["sort_by"])
+        }
+        ["incidents", _, "log_entries"] => AccountResponse::Pages("log_entries", vec![], &[]),
         _ => return None,
     })
 }

@@ -4,6 +4,7 @@
 mod clients;
 mod forwards;
 mod imports;
+mod other_pd;
 mod reports;
 mod setup;
 

@@ -1,0 +1,76 @@
+//! Makes the alerts of past incidents ready to be run through the imported rules.
+
+use pd_domain::user::Urgency;
+use serde_json::{Value, json};
+
+use super::orchestrations::Entrance;
+use super::services::Catalog;
+use crate::builder::Builder;
+use crate::json::{id, items, text, time};
+use crate::routing::{PastAlert, Reached};
+
+pub(super) fn alerts(out: &mut Builder, incidents: &[Value], catalog: &Catalog, entrances: &[Entrance]) {
+    for incident in incidents {
+        let (alert, service) = (&incident["alert"], id(&incident["service"]));
+        let Some(name) = catalog.services.get(&service) else { continue };
+        let is_disabled = out.file.services.iter().flatten().any(|it| it.name == *name && it.disabled);
+        // The alert of another service has come by a merge.
+        if is_disabled || id(&alert["service"]) != service {
+            continue;
+        }
+        let (Some(at), Some(reached)) = (time(&alert["created_at"]), reached(incident, catalog)) else {
+            continue;
+        };
+        let from = match catalog.integrations.get(&id(&alert["integration"])) {
+            None if id(&alert["integration"]).is_empty() => entrance(out, name, entrances),
+            known => known.cloned(),
+        };
+        let Some((service, integration)) = from else { continue };
+        let title = text(&alert["summary"]).to_owned();
+        out.alerts.push(PastAlert { service, integration, title, at, body: event(alert), reached });
+    }
+}
+
+/// `None`: somebody has given it to another policy, so the first is not known.
+fn reached(incident: &Value, catalog: &Catalog) -> Option<Reached> {
+    let mut urgency = [Urgency::High, Urgency::Low].into_iter().find(|it| incident["urgency"] == it.as_str());
+    for entry in items(&incident["log"]) {
+        match text(&entry["type"]) {
+            "delegate_log_entry" => return None,
+            "assign_log_entry" if text(&entry["agent"]["type"]).starts_with("user") => return None,
+            "urgency_change_log_entry" => urgency = None,
+            _ => {}
+        }
+    }
+    let name = catalog.policies.get(&id(&incident["escalation_policy"]))?.clone();
+    Some(Reached::Policy { name, urgency })
+}
+
+/// An alert that names no integration came by an orchestration or a ruleset, and does not say by which.
+fn entrance(out: &mut Builder, service: &str, entrances: &[Entrance]) -> Option<(String, String)> {
+    let named: Vec<_> = entrances.iter().filter(|it| it.leads_to.contains(service)).collect();
+    let possible =
+        if named.is_empty() { entrances.iter().filter(|it| it.leads_anywhere).collect() } else { named };
+    if possible.len() > 1 {
+        out.skip(service, "the proof for alerts that several orchestrations or rulesets may have routed to");
+    }
+    let [only] = possible[..] else { return None };
+    Some((only.service.clone(), only.integration.clone()))
+}
+
+/// As its sender would have sent it to Events v2.
+fn event(alert: &Value) -> Value {
+    let common = &alert["body"]["cef_details"];
+    let either = |first: &Value, second: &Value| if first.is_null() { second.clone() } else { first.clone() };
+    json!({
+        "event_action": "trigger", "dedup_key": alert["alert_key"],
+        "client": common["client"], "client_url": common["client_url"],
+        "payload": {
+            "summary": either(&common["description"], &alert["summary"]),
+            "source": either(&common["source_origin"], &json!("unknown")),
+            "severity": either(&alert["severity"], &json!("critical")),
+            "component": common["source_component"], "group": common["service_group"], "class": common["event_class"],
+            "custom_details": either(&common["details"], &alert["body"]["details"]),
+        },
+    })
+}

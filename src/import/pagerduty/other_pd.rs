@@ -1,0 +1,55 @@
+//! Adds from the export of another `pd` what PagerDuty's API does not show.
+
+use pd_domain::privacy::placeholder_id;
+use pd_wire::configuration::Configuration;
+
+use super::Account;
+use super::orchestrations::unsilence;
+use crate::builder::Builder;
+use crate::layers::seconds;
+
+/// `None`: the source is no `pd`, or a newer one, which is listed.
+pub(super) fn export(out: &mut Builder, account: &Account) -> Option<Configuration> {
+    let unreadable = |error| {
+        let why = format!("its export cannot be read ({error}); import with the source's release");
+        out.note("event rules, pauses, heartbeats, team channels and forwards", &why);
+    };
+    serde_json::from_value(account.export.clone()?).map_err(unreadable).ok()
+}
+
+pub(super) fn add(out: &mut Builder, export: Configuration) {
+    let mut services = out.file.services.take().unwrap_or_default();
+    for exported in export.services.into_iter().flatten() {
+        let Some(service) = services.iter_mut().find(|it| it.name == exported.name) else { continue };
+        (service.auto_pause, service.grouping) = (exported.auto_pause, exported.grouping);
+        service.event_rules = exported.event_rules.filter(|rules| !rules.is_empty());
+    }
+    let is_here = |name: &String| services.iter().any(|service| service.name == *name);
+    for mut heartbeat in export.heartbeats.into_iter().flatten() {
+        if !is_here(&heartbeat.service) {
+            out.skip(&heartbeat.name, "heartbeats of services that are not carried over");
+            continue;
+        }
+        if heartbeat.key.take_if(|key| placeholder_id(key).is_some()).is_some() {
+            out.skip(&heartbeat.name, "keys of heartbeats, which this token may not see");
+        }
+        out.file.heartbeats.get_or_insert_default().push(heartbeat);
+    }
+    let rules = export.event_rules.unwrap_or_default();
+    if rules.iter().flat_map(|rule| &rule.route).all(is_here) {
+        out.file.event_rules = Some(rules).filter(|rules| !rules.is_empty());
+    } else {
+        out.note("the global event rules", "one of them routes to a service that is not carried over");
+        services.iter_mut().for_each(|service| unsilence(out, service));
+    }
+    out.file.services = Some(services);
+    export.team_channels.iter().flatten().for_each(|it| out.skip(&it.name, "team channels"));
+    export.forwards.iter().flatten().for_each(|it| out.skip(&it.name, "forwards"));
+    for user in export.users.iter().flatten() {
+        let delays =
+            user.notification_rules.iter().flatten().flat_map(|it| it.delay.iter().chain(&it.before));
+        if delays.map(seconds).any(|seconds| !seconds.is_multiple_of(60)) {
+            out.skip(&user.email, "seconds in notification rules, which are rounded up to minutes");
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! Translates users and teams.
+
+use std::collections::BTreeSet;
+
+use pd_base::address;
+use pd_domain::channel::Channel;
+use pd_domain::privacy::placeholder_id;
+use pd_wire::configuration::{ContactMethod, Member, NotificationRule, Team, User};
+use serde_json::Value;
+
+use super::{Names, minutes, seconds, target, verbatim};
+use crate::builder::Builder;
+use crate::field::{Field, id, items, text};
+
+/// Roles in a team.
+const ROLES: [&str; 3] = ["manager", "responder", "observer"];
+const HANDOFFS: [(&str, &str); 3] =
+    [("oncall", "shift_start"), ("offcall", "shift_end"), ("both", "handoff")];
+
+pub(super) fn user(out: &mut Builder, user: &Field) -> User {
+    user.ignore(&["type", "avatar_url", "billed", "license", "invitation_sent", "created_via_sso"]);
+    user.ignore(&["teams", "coordinated_incidents", "http_cal_url", "web_cal_url"]);
+    let email = text(&user["email"]).to_owned();
+    let what = format!("user `{email}`");
+    out.emails.insert(id(user), email.clone());
+    let mut called = Names::new();
+    let mut methods: Vec<ContactMethod> = Vec::new();
+    for given in items(&user["contact_methods"]) {
+        match contact_method(given) {
+            Ok(method) => {
+                called.insert(id(given), format!("{} {}", method.kind, method.address));
+                if !methods.iter().any(|known| known.kind == method.kind && known.address == method.address) {
+                    methods.push(method);
+                }
+            }
+            Err(why) => {
+                given.dismiss();
+                out.note(&what, &why);
+            }
+        }
+    }
+    let mut rules = Vec::new();
+    for (given, rule) in notification_rules(user) {
+        let method = called.get(&target(&given["contact_method"])).cloned();
+        match method.map(|contact_method| NotificationRule { contact_method, ..rule }) {
+            Some(rule) if rules.contains(&rule) => {}
+            Some(rule) => rules.push(rule),
+            None => out.note(&what, "a notification rule whose contact method is not carried over"),
+        }
+    }
+    User {
+        name: text(&user["name"]).to_owned(),
+        role: verbatim(&user["role"]),
+        time_zone: verbatim(&user["time_zone"]),
+        job_title: verbatim(&user["job_title"]),
+        description: verbatim(&user["description"]),
+        color: verbatim(&user["color"]),
+        contact_methods: Some(methods),
+        notification_rules: Some(rules),
+        email,
+    }
+}
+
+/// Of all kinds, without their contact methods. Only `pd` has those for a change of status.
+fn notification_rules(user: &Field) -> impl Iterator<Item = (&Field, NotificationRule)> {
+    let by_urgency = |rule: &Field| NotificationRule {
+        urgency: text(&rule["urgency"]).to_owned(),
+        ..NotificationRule::default()
+    };
+    user.ignore(&["notification_rules.type"]);
+    let pages = items(&user["notification_rules"]).map(move |rule| {
+        (rule, NotificationRule { delay: Some(minutes(&rule["start_delay_in_minutes"])), ..by_urgency(rule) })
+    });
+    let changes = items(&user["status_change_notification_rules"])
+        .map(move |rule| (rule, NotificationRule { on: verbatim(&rule["status"]), ..by_urgency(rule) }));
+    let handoffs = items(&user["oncall_handoff_notification_rules"]).filter_map(|rule| {
+        let on = Some(rule["handoff_type"].one_of(&HANDOFFS)?.to_owned());
+        let before = Some(minutes(&rule["notify_advance_in_minutes"]));
+        Some((rule, NotificationRule { on, before, ..NotificationRule::default() }))
+    });
+    pages.chain(changes).chain(handoffs)
+}
+
+fn contact_method(method: &Field) -> Result<ContactMethod, String> {
+    // Whether the source can send there, and what became of its messages.
+    method.ignore(&[
+        "enabled",
+        "unverified",
+        "last_result",
+        "last_failure",
+        "last_sent_at",
+        "last_failed_at",
+    ]);
+    method.ignore(&["test_answered_at", "send_html_email"]);
+    let given = text(&method["type"]);
+    let label = text(&method["label"]).to_owned();
+    let kind = match Channel::of_contact_type(given) {
+        Some(Channel::Push) => {
+            return Err(format!("the push notification `{label}`: it belongs to the vendor's app"));
+        }
+        Some(channel) => channel.name(),
+        None => {
+            return Err(format!(
+                "the contact method `{label}` of the type {given}: `pd` cannot send that way"
+            ));
+        }
+    };
+    let country_code = method["country_code"].read(|code| u16::try_from(Value::as_u64(code)?).ok());
+    let given = text(&method["address"]);
+    if placeholder_id(given).is_some() {
+        return Err(format!("the contact method `{label}`: only an administrator's token sees its address"));
+    }
+    let checked = match kind {
+        "email" => address::email(given).map(drop),
+        "sms" | "phone" => address::phone(given, country_code).map(drop),
+        "webhook" => address::url(given).map(drop),
+        _ => Ok(()),
+    };
+    checked.map_err(|refused| format!("the contact method `{label}`: {refused}"))?;
+    Ok(ContactMethod {
+        kind: kind.to_owned(),
+        label,
+        address: given.to_owned(),
+        country_code,
+        send_short_email: method["send_short_email"] == true,
+        secret: None,
+    })
+}
+
+pub(super) fn team(out: &mut Builder, team: &Field, names: &Names) {
+    let name = names.get(&id(team)).cloned().unwrap_or_default();
+    let what = format!("team `{name}`");
+    team.ignore(&["type", "name"]);
+    if !target(&team["parent"]).is_empty() {
+        out.note(&what, "that it is within another team");
+    }
+    if team["default_role"].one_of(&[("manager", false), ("none", true)]) == Some(true) {
+        out.note(&what, "that it is private: here all users see its incidents");
+    }
+    let mut members = Vec::new();
+    for member in items(&team["members"]) {
+        let mut role = text(&member["role"]);
+        let Some(email) = out.emails.get(&target(&member["user"])).cloned() else {
+            out.note(&what, "a member who is not there any more");
+            continue;
+        };
+        if !ROLES.contains(&role) {
+            out.note(&what, &format!("the role `{role}` of {email}, who is an observer here"));
+            role = "observer";
+        }
+        members.push(Member { user: email, role: Some(role.to_owned()) });
+    }
+    let description = verbatim(&team["description"]);
+    let test = &team["test_before_shift_in_minutes"];
+    let test_before_shift = seconds(test).map(|_| minutes(test));
+    out.team(id(team), Team { name, description, members: Some(members), test_before_shift });
+}
+
+/// At PagerDuty a team gives rights; here only the user's role does. Call it when teams and policies are translated.
+pub(super) fn settle_roles(out: &mut Builder) {
+    let mut users = out.file.users.take().unwrap_or_default();
+    let members = out.file.teams.iter().flatten().flat_map(|team| team.members.iter().flatten());
+    let responding = members.filter(|member| member.role.as_deref() != Some("observer"));
+    let responding: BTreeSet<_> = responding.map(|member| member.user.clone()).collect();
+    let levels = out.file.escalation_policies.iter().flatten().flat_map(|policy| &policy.levels);
+    let layers = out.file.schedules.iter().flatten().flat_map(|schedule| &schedule.layers);
+    let paged = levels.flat_map(|level| &level.targets).filter_map(|target| target.user.as_ref());
+    let paged =
+        paged.chain(layers.flat_map(|layer| &layer.users)).chain(out.overrides.iter().map(|it| &it.user));
+    let paged: BTreeSet<_> = paged.cloned().collect();
+    for user in &mut users {
+        let Some(role @ ("observer" | "restricted_access")) = user.role.as_deref() else { continue };
+        if role == "restricted_access" {
+            out.skip(&user.email, "restricted access; here these users see everything");
+        }
+        if responding.contains(&user.email) {
+            out.skip(&user.email, "rights that a team gives; here these users are `limited_user`, and act on the incidents of all teams");
+            user.role = Some("limited_user".to_owned());
+        } else if paged.contains(&user.email) {
+            out.skip(&user.email, "observers who are paged; here their tokens cannot acknowledge unless they become `limited_user`");
+        }
+    }
+    out.file.users = Some(users);
+}

@@ -1,0 +1,434 @@
+//! Made-up accounts in the shapes of PagerDuty's OpenAPI file, and what their alerts reach here.
+#![allow(clippy::unwrap_used, reason = "a test may fail")]
+
+use pd_base::time::Timestamp;
+use pd_domain::incident::HoldReason;
+use serde_json::{Value, json};
+
+use super::{Account, translate};
+use crate::TranslatedAccount;
+use crate::rehearsal::Rehearsal;
+use crate::routing::{PastAlert, Reached, incidents, misrouted};
+
+const NOW: Timestamp = Timestamp::from_millis(1_800_000_000_000);
+
+fn reference(id: &str, kind: &str) -> Value {
+    json!({"id": id, "type": format!("{kind}_reference"), "summary": id, "self": "https://example.org"})
+}
+
+fn user(name: &str, role: &str) -> Value {
+    let email = format!("{name}@example.org");
+    let method = json!({"id": "M", "type": "email_contact_method", "label": "Work", "address": email, "enabled": false});
+    json!({
+        "id": name, "type": "user", "name": name, "email": email, "role": role, "avatar_url": "a", "billed": true,
+        "contact_methods": [method],
+        "notification_rules": [{"id": "N", "type": "assignment_notification_rule", "urgency": "high",
+            "start_delay_in_minutes": 0, "contact_method": method}],
+    })
+}
+
+/// The services `web` and `db`, each with a policy of its name, and an orchestration that routes nothing.
+fn account() -> Account {
+    let policy = |name: &str| {
+        json!({"id": name, "type": "escalation_policy", "name": name, "on_call_handoff_notifications": "if_has_services",
+            "services": [reference(name, "service")],
+            "escalation_rules": [{"id": "L", "escalation_delay_in_minutes": 5, "targets": [reference("ann", "user")]}]})
+    };
+    let service = |name: &str| {
+        json!({
+            "id": name, "type": "service", "name": name, "status": "active", "auto_resolve_timeout": 14_400,
+            "escalation_policy": reference(name, "escalation_policy"), "alert_creation": "create_alerts_and_incidents",
+            "incident_urgency_rule": {"type": "constant", "urgency": "severity_based"},
+            "auto_pause_notifications_parameters": {"enabled": false, "timeout": null},
+            "integrations": [{"id": name, "type": "events_api_v2_inbound_integration", "name": "Events",
+                "integration_key": format!("{name:0>32}"), "service": reference(name, "service")}],
+            "active": true, "orchestration": path("service", json!([]), json!({})),
+        })
+    };
+    let orchestration = json!({
+        "id": "O", "name": "all", "routes": 2, "version": "v", "created_by": reference("ann", "user"),
+        "integrations": [{"id": "I", "label": "Events", "parameters": {"routing_key": format!("R{:031}", 1), "type": "global"}}],
+        "global": path("global", json!([]), json!({})),
+        "router": path("router", json!([]), json!({"route_to": "unrouted"})),
+    });
+    Account {
+        users: vec![user("ann", "owner")],
+        policies: vec![policy("web"), policy("db")],
+        services: vec![service("web"), service("db")],
+        orchestrations: vec![orchestration],
+        priorities: vec![json!({"id": "first", "name": "P1"}), json!({"id": "own", "name": "SEV-1"})],
+        ..Account::default()
+    }
+}
+
+fn path(kind: &str, rules: Value, otherwise: Value) -> Value {
+    json!({"type": kind, "parent": reference("P", "service"), "version": "v", "created_at": "2026-01-01T00:00:00Z",
+        "sets": [{"id": "start", "rules": rules}], "catch_all": {"actions": otherwise}})
+}
+
+fn rule(condition: &str, actions: Value) -> Value {
+    json!({"id": "R", "label": "it", "conditions": [{"expression": condition}], "actions": actions})
+}
+
+fn changed(change: impl FnOnce(&mut Account)) -> TranslatedAccount {
+    let mut account = account();
+    change(&mut account);
+    translate(&account, NOW)
+}
+
+/// Each line of the list must have these words.
+#[track_caller]
+fn lists(found: &TranslatedAccount, lines: &[&str]) {
+    let has = |words: &&str| found.skipped.iter().any(|line| line.contains(words));
+    assert!(found.skipped.len() == lines.len() && lines.iter().all(has), "{lines:?}: {:#?}", found.skipped);
+}
+
+/// What becomes of a critical event by the real rules: its policy and urgency, or its hold.
+fn fate(found: &TranslatedAccount, service: &str, summary: &str) -> String {
+    let mut found = found.clone();
+    let rehearsal = Rehearsal::settle(&mut found, NOW).unwrap_or_else(|| panic!("{:?}", found.skipped));
+    let details = json!({"env": "Prod", "load": 7, "none": null, "it's": {"tags": ["a", "b"]}});
+    let payload =
+        json!({"summary": summary, "source": "db-1", "severity": "critical", "custom_details": details});
+    let alert = PastAlert {
+        service: service.to_owned(),
+        integration: "Events".to_owned(),
+        title: String::new(),
+        at: NOW,
+        body: json!({"event_action": "trigger", "payload": payload}),
+        reached: Reached::Nobody,
+    };
+    let incident = incidents(&rehearsal.sandbox, &alert).remove(0);
+    match incident.hold.as_ref().map(|hold| hold.reason == HoldReason::Suppressed) {
+        Some(true) => "suppressed".to_owned(),
+        Some(false) => "paused".to_owned(),
+        None => {
+            let policy = rehearsal.sandbox.state.policies.get(&incident.policy).unwrap();
+            format!("{} {}", policy.name, incident.urgency.as_str())
+        }
+    }
+}
+
+#[test]
+fn a_field_is_carried_over_or_means_nothing_or_is_listed() {
+    lists(&changed(|_| {}), &[]);
+    let found = changed(|it| {
+        it.users[0]["contact_methods"][0]["blacklisted"] = json!(true);
+        it.users[0]["quiet_hours"] = json!({"from": 22});
+        it.policies[0]["escalation_rules"][0]["escalation_rule_assignment_strategy"] =
+            json!({"type": "least_busy"});
+        it.services[0]["response_play"] = reference("play", "response_play");
+        it.services[0]["addons"] = json!([]);
+        it.services[1]["integrations"][0]["type"] = json!("pingdom_inbound_integration");
+        it.services[1]["rules"] = json!([{"actions": {"suppress": {"value": true}}}]);
+        it.teams = vec![json!({"id": "T", "name": "secret", "default_role": "none"})];
+        it.services[1]["teams"] = json!([reference("T", "team")]);
+        it.shift_based =
+            vec![json!({"id": "S", "name": "shifts", "time_zone": "UTC", "rotations": [{"paused": true}]})];
+        it.others = vec![("incident_workflows", "call the boss".to_owned())];
+    });
+    lists(
+        &found,
+        &[
+            "users with `contact_methods.blacklisted`",
+            "users with `quiet_hours`",
+            "`escalation_rules.escalation_rule_assignment_strategy.type`",
+            "services with `response_play",
+            "the format of `Events` (pingdom_inbound_integration)",
+            "came before orchestrations; here their alerts page: `db`",
+            "team `secret`: that it is private",
+            "belongs to the teams of its policy: `db`",
+            "schedules with `rotations.paused`",
+            "incident workflows: `call the boss`",
+        ],
+    );
+}
+
+#[test]
+fn round_robin_is_carried_over_or_said_to_be_unknown() {
+    for (strategy, is_round_robin, listed) in [
+        (json!({"type": "round_robin"}), true, &[] as &[&str]),
+        (json!("round_robin"), true, &[]),
+        (json!({"type": "assign_to_everyone"}), false, &[]),
+        (Value::Null, false, &["whether a level has round robin"]),
+    ] {
+        let found = changed(|it| {
+            it.users.push(user("bob", "user"));
+            let level = &mut it.policies[0]["escalation_rules"][0];
+            level["targets"] = json!([reference("ann", "user"), reference("bob", "user")]);
+            level["escalation_rule_assignment_strategy"] = strategy;
+        });
+        lists(&found, listed);
+        assert_eq!(found.configuration.escalation_policies.unwrap()[0].levels[0].round_robin, is_round_robin);
+    }
+}
+
+#[test]
+fn whoever_responds_in_a_team_can_acknowledge() {
+    for (role, in_team, is_paged, here, listed) in [
+        ("observer", "responder", true, "limited_user", &["rights that a team gives"] as &[&str]),
+        ("restricted_access", "manager", false, "limited_user", &["rights that a team", "see everything"]),
+        ("observer", "observer", true, "observer", &["cannot acknowledge"]),
+        ("observer", "observer", false, "observer", &[]),
+        ("user", "responder", true, "user", &[]),
+    ] {
+        let found = changed(|it| {
+            it.users.push(user("bob", role));
+            it.teams = vec![
+                json!({"id": "T", "name": "t", "members": [{"user": reference("bob", "user"), "role": in_team}]}),
+            ];
+            it.policies[0]["escalation_rules"][0]["targets"][0]["id"] =
+                json!(if is_paged { "bob" } else { "ann" });
+        });
+        lists(&found, listed);
+        assert_eq!(found.configuration.users.unwrap()[1].role.as_deref(), Some(here));
+    }
+}
+
+#[test]
+fn what_pagerduty_decides_by_its_own_models_silences_nothing() {
+    let found = changed(|it| {
+        it.services[0]["auto_pause_notifications_parameters"] = json!({"enabled": true, "timeout": 300});
+        let config = json!({"aggregate": "all", "fields": ["source"], "time_window": 0});
+        it.grouping = vec![json!({"name": "clever", "type": "content_based_intelligent", "config": config,
+            "services": [{"id": "web", "name": "web"}]})];
+        it.services[1]["alert_grouping_parameters"] = json!({"type": "content_based", "config": config});
+        it.windows =
+            vec![json!({"description": "move", "services": [reference("web", "service")], "only": "disks",
+            "start_time": "2030-01-01T00:00:00Z", "end_time": "2030-01-02T00:00:00Z"})];
+    });
+    lists(
+        &found,
+        &["takes for transient", "intelligent grouping", "5 minutes here", "page during it", "with `only`"],
+    );
+    assert_eq!(fate(&found, "web", "down"), "web high");
+    let services = found.configuration.services.unwrap();
+    let window = services[1].grouping.as_ref().and_then(|it| it.within.as_ref()).map(crate::layers::seconds);
+    assert_eq!((&services[0].grouping, window), (&None, Some(300)));
+    assert_eq!(found.configuration.maintenance_windows, Some(Vec::new()));
+}
+
+#[test]
+fn conditions_mean_the_same_or_are_left_out() {
+    for (condition, expected) in [
+        ("event.summary matches part 'DISK'", Some(true)),
+        ("event.summary matches part exactly 'DISK'", Some(false)),
+        ("event.summary matches 'disk'", Some(false)),
+        ("event.summary matches 'disk FULL' and not event.source == 'DB-1'", Some(true)),
+        ("event.source == 'x' and event.group exists or event.severity == 'critical'", Some(true)),
+        ("event.source == 'x' and (event.group exists or event.severity == 'critical')", Some(false)),
+        ("event.summary matches regex 'memory|.*full.*'", Some(true)),
+        (r"event.custom_details['it\'s'].tags[1] matches 'B'", Some(true)),
+        ("event.custom_details.load >= 6.5 and event.custom_details.load matches '7'", Some(true)),
+        ("event.custom_details.env > 3", Some(false)),
+        ("not event.custom_details.missing > 3", Some(true)),
+        ("event.custom_details.none matches part 'on'", Some(false)),
+        ("event.custom_details.none exists", Some(true)),
+        ("event.class matches part 'e'", Some(false)),
+        ("event.source matches regex 'db-[0-9]'", None),
+        ("event.summary matches ''", None),
+        ("raw_event.payload.source exists", None),
+        ("event.location == 'US'", None),
+        ("event.group exists or trigger_count over 1 minute > 3", None),
+        ("now in Mon 09:00:00 to 17:00:00 Etc/UTC", None),
+        ("event.summary matches 'open", None),
+        ("(event.group exists", None),
+    ] {
+        let rules = json!([rule(condition, json!({"suppress": true}))]);
+        let found = changed(|it| it.services[0]["orchestration"] = path("service", rules, json!({})));
+        let is_suppressed = fate(&found, "web", "Disk full") == "suppressed";
+        assert_eq!(
+            (is_suppressed, found.skipped.len()),
+            (expected == Some(true), usize::from(expected.is_none())),
+            "{condition}"
+        );
+    }
+}
+
+#[test]
+fn a_service_s_rules_silence_only_after_rules_that_were_understood() {
+    let fates = |first: Value, listed: &[&str]| {
+        let rules = json!([
+            first,
+            rule(
+                "event.summary matches 'flaps'",
+                json!({"suspend": 120, "annotate": "wait", "priority": "first"})
+            ),
+            rule("event.summary matches 'minor'", json!({"severity": "info"})),
+        ]);
+        let found =
+            changed(|it| it.services[0]["orchestration"] = path("service", rules, json!({"suppress": true})));
+        lists(&found, listed);
+        ["real", "flaps", "minor", "other"].map(|summary| fate(&found, "web", summary))
+    };
+    let real = "event.summary matches 'real'";
+    assert_eq!(fates(rule(real, json!({})), &[]), ["web high", "paused", "web low", "suppressed"]);
+    for (first, why) in [
+        (rule("event.summary matches regex 're+al'", json!({})), "with a regular expression: `web / 1. it`"),
+        (rule(real, json!({"suppress": true, "route_to": "next"})), "`sets.rules.actions.route_to`"),
+        (rule(real, json!({"priority": "own"})), "`sets.rules.actions.priority`"),
+    ] {
+        assert_eq!(fates(first, &[why, "page at once"]), ["web high"; 4]);
+    }
+}
+
+#[test]
+fn an_orchestration_s_key_goes_on_working() {
+    let fates = |change: &dyn Fn(&mut Value), listed: &[&str]| {
+        let found = changed(|it| {
+            let routes = ["web", "db"]
+                .map(|to| rule(&format!("event.summary matches part '{to}'"), json!({"route_to": to})));
+            it.orchestrations[0]["router"]["sets"][0]["rules"] = json!(routes);
+            let quiet = json!([rule("event.summary matches part 'test'", json!({"suppress": true}))]);
+            it.services[1]["orchestration"] = path("service", quiet, json!({}));
+            change(&mut it.orchestrations[0]);
+        });
+        lists(&found, listed);
+        ["web db", "db", "db test", "other"].map(|summary| fate(&found, "all", summary))
+    };
+    assert_eq!(fates(&|_| {}, &[]), ["web high", "db high", "suppressed", "suppressed"]);
+    let to_web = |it: &mut Value| it["router"]["catch_all"]["actions"]["route_to"] = json!("web");
+    assert_eq!(fates(&to_web, &[])[3], "web high");
+    let dynamic = |it: &mut Value| {
+        it["router"]["sets"][0]["rules"][0] = json!({"actions": {"dynamic_route_to": {"source": "a"}}})
+    };
+    let unsure = "page at once: `all / unrouted`, `db`";
+    assert_eq!(
+        fates(&dynamic, &["that the event names", unsure]),
+        ["db high", "db high", "db high", "Not routed high"]
+    );
+    let global = |it: &mut Value| it["global"]["catch_all"]["actions"]["severity"] = json!("info");
+    assert_eq!(
+        fates(&global, &["global rules", unsure]),
+        ["web high", "db high", "db high", "Not routed high"]
+    );
+
+    let ruleset =
+        json!({"id": "S", "name": "old", "type": "default_global", "routing_keys": [format!("R{:031}", 2)]});
+    let found = changed(|it| it.rulesets = vec![ruleset]);
+    lists(&found, &["rules of rulesets"]);
+    assert_eq!(fate(&found, "old", "down"), "Not routed high");
+}
+
+#[test]
+fn past_alerts_that_would_reach_others_are_found() {
+    let incident = |summary: &str, integration: Option<&str>, (service, policy, urgency), log: &str| {
+        json!({
+            "service": reference(service, "service"), "escalation_policy": reference(policy, "escalation_policy"),
+            "urgency": urgency, "log": [{"type": log}],
+            "alert": {"summary": summary, "severity": "critical", "created_at": "2027-01-10T00:00:00Z", "alert_key": "k",
+                "service": reference(service, "service"), "integration": integration.map(|id| reference(id, "integration")),
+                "body": {"cef_details": {"source_origin": "db-1"}, "details": {"env": "prod"}}},
+        })
+    };
+    let mut found = changed(|it| {
+        it.orchestrations[0]["router"]["sets"][0]["rules"] = json!([
+            rule(
+                "event.custom_details.env == 'prod' and event.summary matches 'routed'",
+                json!({"route_to": "db"})
+            ),
+            rule("event.source matches regex 'db-[0-9]'", json!({"route_to": "db"})),
+        ]);
+        it.services[1]["integrations"][0]["integration_key"] = json!("(hidden)");
+        it.incidents = vec![
+            incident("same", Some("web"), ("web", "web", "high"), ""),
+            incident("routed", None, ("db", "db", "high"), ""),
+            incident("lowered by hand", Some("web"), ("web", "web", "low"), "urgency_change_log_entry"),
+            incident("handed on", Some("web"), ("web", "db", "high"), "delegate_log_entry"),
+            incident("of a deleted integration", Some("gone"), ("web", "web", "high"), ""),
+            incident("by a pattern", None, ("db", "db", "high"), ""),
+            incident("to another policy", Some("web"), ("web", "db", "high"), ""),
+            incident("low", Some("web"), ("web", "web", "low"), ""),
+            incident("without a key", Some("db"), ("db", "db", "high"), ""),
+        ];
+    });
+    let rehearsal = Rehearsal::settle(&mut found, NOW).unwrap();
+    let kinds = misrouted(&rehearsal, &found.alerts);
+    let kinds: Vec<_> = kinds.iter().map(|it| (it.example.as_str(), it.here.as_str())).collect();
+    assert_eq!(found.alerts.len(), 7);
+    assert_eq!(
+        kinds,
+        [
+            ("without a key", "NOBODY"),
+            ("by a pattern", "policy `Not routed` with high urgency"),
+            ("to another policy", "policy `web` with high urgency"),
+            ("low", "policy `web` with high urgency"),
+        ]
+    );
+}
+
+#[test]
+fn what_another_pd_hides_or_has_beyond_this_release_is_listed() {
+    let with_export =
+        |export: Value| changed(|it| (it.export, it.orchestrations) = (Some(export), Vec::new()));
+    let heartbeat = json!({"name": "backup", "service": "web", "period": "1d", "key": "(hidden PABC123)"});
+    let found = with_export(json!({"heartbeats": [heartbeat]}));
+    lists(&found, &["keys of heartbeats"]);
+    assert_eq!(found.configuration.heartbeats.unwrap()[0].key, None);
+    lists(&with_export(json!({"robots": []})), &["its export cannot be read (unknown field `robots`"]);
+
+    let web =
+        json!({"name": "web", "escalation_policy": "web", "event_rules": [{"name": "quiet", "drop": true}]});
+    let found = with_export(json!({"services": [web], "event_rules": [{"name": "away", "route": "gone"}]}));
+    lists(&found, &["the global event rules", "page at once"]);
+    assert_eq!(fate(&found, "web", "down"), "web high");
+
+    let found = changed(|it| it.others = vec![("calendars", "leave".to_owned())]);
+    lists(&found, &["calendars: `leave`"]);
+    assert_eq!(found.shifts_until, NOW, "absences must not make overrides of layers");
+}
+
+fn with_teams(team: Value, theirs: Value) -> Account {
+    let ann = json!({"id": "U1", "email": "ann@example.org", "name": "Ann"});
+    let level =
+        json!({"escalation_delay_in_minutes": 5, "targets": [{"id": "U1", "type": "user_reference"}]});
+    Account {
+        users: vec![ann],
+        teams: vec![team, json!({"id": "T2", "name": "WEB"})],
+        schedules: vec![json!({"id": "S1", "name": "primary", "time_zone": "UTC", "teams": theirs})],
+        overrides: vec![Vec::new()],
+        policies: vec![json!({"id": "E1", "name": "p", "escalation_rules": [level], "teams": theirs})],
+        ..Account::default()
+    }
+}
+
+#[test]
+fn teams_are_carried_with_their_members_and_what_is_theirs() {
+    let member = |user: &str, role: &str| json!({"user": {"id": user}, "role": role});
+    let check = |members: Value, theirs: Value, expected: &[(&str, &str)], whose: &[&str], left: &[&str]| {
+        let team = json!({"id": "T1", "name": "web", "description": "", "parent": null, "members": members});
+        let found = translate(&with_teams(team, theirs), Timestamp::EPOCH);
+        let teams = found.configuration.teams.unwrap();
+        let members = teams[0].members.as_ref().unwrap().iter();
+        let members: Vec<_> = members.map(|it| (&*it.user, it.role.as_deref().unwrap())).collect();
+        assert_eq!((&*teams[0].name, &teams[0].description, members), ("web", &None, expected.to_vec()));
+        let schedules = found.configuration.schedules.unwrap().remove(0).teams.unwrap();
+        let whose: Vec<String> = whose.iter().map(|it| (*it).to_owned()).collect();
+        let policies = found.configuration.escalation_policies.unwrap().remove(0).teams.unwrap();
+        assert_eq!((schedules, policies), (whose.clone(), whose));
+        assert_eq!(found.skipped.len(), left.len() + 1, "{:?}", found.skipped);
+        for words in left {
+            assert!(found.skipped.iter().any(|line| line.contains(words)), "{words}: {:?}", found.skipped);
+        }
+    };
+    // The duplicate name is always reported.
+    let both = json!([{"id": "T1"}, {"id": "T2"}]);
+    let ann = ("ann@example.org", "responder");
+    check(json!([member("U1", "responder")]), both, &[ann], &["web", "WEB (2)"], &[]);
+    check(json!([]), json!([]), &[], &[], &[]);
+    check(
+        json!([member("U1", "owner"), member("U9", "manager")]),
+        json!([{"id": "T9"}]),
+        &[("ann@example.org", "observer")],
+        &[],
+        &[
+            "team `web`: the role `owner` of ann@example.org, who is an observer here",
+            "team `web`: a member who is not there any more",
+            "schedule `primary`: a team that is not carried over",
+            "escalation policy `p`: a team that is not carried over",
+        ],
+    );
+    let within = json!({"id": "T1", "name": "web", "parent": {"id": "T2"}, "members": []});
+    let found = translate(&with_teams(within, json!([])), Timestamp::EPOCH);
+    assert!(found.skipped.iter().any(|it| it == "team `web`: that it is within another team"), "{found:?}");
+}

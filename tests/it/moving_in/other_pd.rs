@@ -1,0 +1,72 @@
+//! Imports from another `pd`.
+
+use pd_kit::rig::Rig;
+use serde_json::{Value, json};
+
+use super::{ends, has, incident, run, start};
+
+/// It has what only `pd` has, in each kind of object.
+fn account() -> Value {
+    let (ann, bob) = ("ann@example.org", "bob@example.org");
+    let rules = json!([
+        {"urgency": "high", "contact_method": "Mobile", "delay": "2m"},
+        {"on": "resolved", "urgency": "high", "contact_method": "Mobile"},
+        {"on": "shift_start", "contact_method": "Mobile", "before": "1h"},
+    ]);
+    let layer = json!({"name": "days", "users": [ann, bob], "rotation_start": "2026-01-05T09:00:00", "turn": "2d", "working_days": true});
+    let hook = json!({"name": "hook", "type": "webhook", "settings": {"templates": {"summary": "{{ event.text }}"}}});
+    json!({
+        "users": [
+            {"email": ann, "name": "Ann", "notification_rules": rules,
+                "contact_methods": [{"type": "sms", "label": "Mobile", "address": "+49 30 23125000"}]},
+            {"email": bob, "name": "Bob", "role": "observer"},
+        ],
+        "teams": [{"name": "web", "test_before_shift": "4h", "members": [{"user": bob, "role": "responder"}]}],
+        "schedules": [{"name": "office", "time_zone": "Europe/Oslo", "layers": [layer]}],
+        "escalation_policies": [{"name": "web", "teams": ["web"], "hand_off_always": true,
+            "levels": [{"delay": "90s", "targets": [{"user": ann}, {"schedule": "office"}], "round_robin": true}]}],
+        "services": [
+            {"name": "shop", "escalation_policy": "web", "urgency": "severity_based", "reopen_within": "5m",
+                "grouping": {"within": "90s"}, "integrations": [hook],
+                "event_rules": [{"name": "minor", "when": "'slow' in summary", "severity": "info"}]},
+            {"name": "batch", "escalation_policy": "web", "auto_pause": "7m", "reminder_interval": "1h"},
+        ],
+        "heartbeats": [{"name": "backup", "service": "batch", "period": "1d"}],
+        "event_rules": [{"name": "carts", "when": "'cart' in summary", "route": "shop"}],
+    })
+}
+
+fn import(from: &Rig) -> String {
+    format!("PAGERDUTY_TOKEN={} pd import pagerduty --from {}", from.context().token, from.url())
+}
+
+#[test]
+fn all_is_carried_over_and_only_real_losses_are_listed() {
+    let (from, to) = (start(), start());
+    from.apply(&account());
+    run(&from, "pd trigger 'cart is slow' --severity critical; pd trigger 'disk is full'");
+    incident(&from, 2);
+    has(&run(&to, &import(&from)), &["routing is the same for 2 of the latest 2 alerts"]);
+    let exported = |rig: &Rig| {
+        let mut whole = rig.get("/configuration").json()["configuration"].take();
+        // These keep the integrations of its own first start, too.
+        whole["services"]
+            .as_array_mut()
+            .unwrap()
+            .retain(|service| service["name"] != "default" && service["name"] != "pd");
+        whole
+    };
+    assert_eq!(exported(&to), exported(&from));
+
+    from.apply(&json!({
+        "team_channels": [{"name": "list", "type": "email", "address": "ops@example.org"}],
+        "event_rules": [],
+    }));
+    has(
+        &ends(&to, 7, &format!("{} --dry-run", import(&from))),
+        &[
+            "team channels: `list`",
+            "`cart is slow`: policy `web` with low urgency there, policy `default` with high",
+        ],
+    );
+}
