@@ -16,6 +16,8 @@ use crate::json;
 
 /// The shortest window of a grouping by content that PagerDuty offers, in seconds.
 const WINDOW_MIN: u64 = 300;
+/// Settings of integrations that only `pd` has.
+const OWN_SETTINGS: [&str; 2] = ["templates", "responders"];
 
 /// What the ids of the source have become. Objects that are not carried over are missing.
 pub(super) struct Catalog {
@@ -207,7 +209,7 @@ fn integration(
     let what = format!("service `{service}`");
     let name = given["name"].as_str().or(given["summary"].as_str()).unwrap_or("Events").to_owned();
     let is_mail = given["integration_email"].is_string();
-    let is_setting = |field: &str| field.contains("email") || field == "templates";
+    let is_setting = |field: &str| field.contains("email") || OWN_SETTINGS.contains(&field);
     let (kind, key) = read(out, "integrations", given, |out, it| {
         it.ignore(&["type", "name", "service", "vendor"]);
         it.entries().filter(|(field, _)| is_setting(field)).for_each(|(_, setting)| setting.dismiss());
@@ -221,7 +223,10 @@ fn integration(
         (kind.strip_suffix("_reference").unwrap_or(kind).to_owned(), key(&it["integration_key"]))
     });
     let fields = given.as_object().into_iter().flatten();
-    let fields = fields.filter(|(field, _)| if is_mail { is_setting(field) } else { *field == "templates" });
+    let fields =
+        fields.filter(
+            |(field, _)| if is_mail { is_setting(field) } else { OWN_SETTINGS.contains(&field.as_str()) },
+        );
     let settings = serde_json::from_value::<Settings>(fields.map(|(name, it)| (name, it.clone())).collect());
     let settings = match settings {
         Ok(settings) => Some(settings).filter(|it| !it.is_empty()),
