@@ -204,8 +204,13 @@ fn an_alert_is_as_bad_as_the_worst_of_its_events_and_keeps_what_people_wrote() {
          0m trigger db severity=warning; 1m trigger db severity=critical; 2m trigger db severity=info");
     let incident = |world: &super::world::World| world.state.incidents[&IncidentNumber::new(1)].clone();
     let alert = &incident(&world).alerts[0];
-    assert_eq!((alert.severity(), alert.summary(), alert.events), (Severity::Critical, "S", 3));
+    // That title was for a warning. One that a rule writes for all events stays.
+    assert_eq!((alert.severity(), alert.summary(), alert.events), (Severity::Critical, "db is broken", 3));
     assert_eq!(alert.digest.severity, Severity::Warning);
+    world =
+        run("rule title then set summary=S; 0m trigger db severity=warning; 1m trigger db severity=critical")
+            .0;
+    assert_eq!(&*incident(&world).title, "S");
     // A user's title stays, although the alert's own is set again with the severity.
     world = run(
         "severity-based; rule title if severity == 'warning' then set summary=S; 0m trigger db severity=warning",
