@@ -31,6 +31,7 @@ mod zabbix;
 use serde_json::Value;
 
 pub use self::event::{NewEvent, encode_all};
+pub use self::grafana_oncall::as_grafana_oncall;
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
 use pd_domain::change_event::ChangeReport;

@@ -14,7 +14,7 @@ use pd_pipeline::ingest::{Origin, RejectReason};
 
 use super::{Inbound, parse_key, webhook};
 
-/// The integration knows its type, so the one in the path is ignored.
+/// The type in the path says how a body is read, unless the integration has templates.
 pub(super) fn routes() -> Router<Arc<Inbound>> {
     Router::new()
         .route("/integrations/v1/{type}/{key}", post(receive))
@@ -23,11 +23,11 @@ pub(super) fn routes() -> Router<Arc<Inbound>> {
 
 async fn receive(
     State(inbound): State<Arc<Inbound>>,
-    Path((_, key)): Path<(String, String)>,
+    Path((kind, key)): Path<(String, String)>,
     request: Request,
 ) -> Response {
     let origin = Origin { via: webhook::VIA, key: parse_key(&key_of_grafana_oncall(&key)) };
-    answer(&inbound, origin, webhook::accept(&inbound, origin, request).await.map(drop)).await
+    answer(&inbound, origin, webhook::accept(&inbound, origin, Some(&kind), request).await.map(drop)).await
 }
 
 async fn ping(State(inbound): State<Arc<Inbound>>, Path((_, key)): Path<(String, String)>) -> Response {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::{Inbound, bad_request, delivery_id, event, parse_key};
 use crate::json::{parse_any, text};
-use crate::{Translation, cloudwatch, encode_all, signature};
+use crate::{Translation, as_grafana_oncall, cloudwatch, encode_all, signature};
 
 pub(super) const VIA: &str = "webhook";
 
@@ -23,7 +23,7 @@ pub(super) async fn receive(
     request: Request,
 ) -> Response {
     let origin = Origin { via: VIA, key: parse_key(&key) };
-    match accept(&inbound, origin, request).await {
+    match accept(&inbound, origin, None, request).await {
         Ok(message) => {
             (StatusCode::ACCEPTED, Json(json!({"status": "success", "message": message}))).into_response()
         }
@@ -44,9 +44,11 @@ pub(super) async fn wrong_method(
     inbound.refuse(Origin { via: VIA, key: parse_key(&key) }, reason).await
 }
 
+/// `oncall_type` is the type in a path of Grafana OnCall.
 pub(super) async fn accept(
     inbound: &Inbound,
     origin: Origin,
+    oncall_type: Option<&str>,
     request: Request,
 ) -> Result<String, RejectReason> {
     let (head, body) = request.into_parts();
@@ -77,10 +79,12 @@ pub(super) async fn accept(
     } else if kind == IntegrationKind::Cloudwatch {
         return Err(bad_request("this is no signed message of SNS: switch off raw message delivery"));
     }
-    let all = if body["event_action"].is_string() && integration.settings.templates.is_none() {
+    let is_plain = integration.settings.templates.is_none();
+    let as_there = oncall_type.filter(|_| is_plain).and_then(|kind| as_grafana_oncall(kind, &body));
+    let all = if body["event_action"].is_string() && is_plain && as_there.is_none() {
         vec![event(key, sent_as, without_keys(body), None)]
     } else {
-        let translation = inbound.translator(&integration).webhook(kind, &body);
+        let translation = as_there.unwrap_or_else(|| inbound.translator(&integration).webhook(kind, &body));
         drop(body);
         if let Some(why) = translation.ignored {
             inbound.intake().ignored(origin, "", &why);
