@@ -130,9 +130,15 @@ impl Rehearsal {
         let mut free = free.into_iter();
         let Range { start, end } = difference.time;
         let missing = difference.there.difference(&difference.here).filter(|user| self.is_user(user));
-        missing
-            .map(|user| Some(ImportedOverride::new(free.next()?.1, Shift { start, end, user: user.clone() })))
-            .collect()
+        let cover =
+            |name, user: &String| ImportedOverride::new(name, Shift { start, end, user: user.clone() });
+        let mut patches =
+            missing.map(|user| Some(cover(free.next()?.1, user))).collect::<Option<Vec<_>>>()?;
+        // Whoever is still too many gives way to somebody who is on call anyway.
+        for (_, name) in free.filter(|(is_empty, _)| !is_empty) {
+            patches.push(cover(name, difference.there.iter().find(|user| self.is_user(user))?));
+        }
+        Some(patches)
     }
 
     /// Takes the layers away, and makes overrides of all shifts. Later overrides stay.
