@@ -19,7 +19,7 @@ use crate::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount};
 /// Leaves room for a number in the shortest limit of names.
 const NAME_CHARS_MAX: usize = 90;
 pub(crate) const TARGETS_MAX: usize = 10;
-const LEVELS_MAX: usize = 20;
+pub(crate) const LEVELS_MAX: usize = 20;
 /// So many objects are named for a field that was not read.
 const UNREAD_NAMES_MAX: usize = 10;
 /// The wait of a last level that has none, in seconds.

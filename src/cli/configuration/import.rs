@@ -110,7 +110,7 @@ struct GrafanaOncall {
     /// URL of OnCall's engine
     #[arg(long, value_name = "URL", value_parser = contexts::url)]
     from: Url,
-    /// Its SQLite database, for what the API does not give: telephone numbers, names, periods of heartbeats
+    /// Its SQLite database, for what the API does not give: telephone numbers, names, periods of heartbeats, important round robin
     #[arg(long, value_name = "FILE")]
     database: Option<PathBuf>,
     #[command(flatten)]
@@ -169,12 +169,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             let unreadable = |error| {
                 CliError::usage(format!("--database: {error}"), "name OnCall's SQLite file, mostly oncall.db")
             };
-            let database = database
-                .as_deref()
-                .map(grafana_oncall::Database::read)
-                .transpose()
-                .map_err(unreadable)?
-                .unwrap_or_default();
+            let database =
+                database.as_deref().map(grafana_oncall::Database::read).transpose().map_err(unreadable)?;
             import(
                 session,
                 options.source(from, Some(ServerKind::GrafanaOncall), "GRAFANA_ONCALL_TOKEN")?,
@@ -182,7 +178,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
                 async |source, now, progress| {
                     Ok(grafana_oncall::translate(
                         &grafana_oncall::fetch(source, now, progress).await?,
-                        &database,
+                        database.as_ref(),
                         now,
                     ))
                 },

@@ -1,9 +1,12 @@
-//! What only the database has: telephone numbers, full names, and the periods of heartbeats.
+//! What only the database has: telephone numbers, full names, the periods of heartbeats, and some steps and switches.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use rusqlite::{Connection, OpenFlags, Result};
+
+/// The code of the step "round robin, important", which the API leaves out.
+const IMPORTANT_ROUND_ROBIN: u8 = 20;
 
 #[derive(Default)]
 pub struct Database {
@@ -12,6 +15,10 @@ pub struct Database {
     pub(super) names: BTreeMap<String, String>,
     /// Seconds, by the integration's key.
     pub(super) periods: BTreeMap<String, String>,
+    /// The keys of integrations whose senders may not resolve.
+    pub(super) never_resolving: BTreeSet<String>,
+    /// The ids of the users of important round robins, by the id of the chain and the position.
+    pub(super) round_robins: BTreeMap<String, BTreeMap<u64, Vec<String>>>,
 }
 
 impl Database {
@@ -27,6 +34,8 @@ impl Database {
                 "SELECT lower(email), {column} FROM user_management_user WHERE is_active AND {column} <> ''"
             ))
         };
+        let never_resolving =
+            pairs("SELECT token, '' FROM alerts_alertreceivechannel WHERE NOT allow_source_based_resolving")?;
         Ok(Self {
             phones: of_users("_verified_phone_number")?,
             names: of_users("name")?,
@@ -34,6 +43,23 @@ impl Database {
                 "SELECT token, CAST(timeout_seconds AS TEXT) FROM heartbeat_integrationheartbeat \
                  JOIN alerts_alertreceivechannel AS channel ON channel.id = alert_receive_channel_id",
             )?,
+            never_resolving: never_resolving.into_keys().collect(),
+            round_robins: round_robins(&database)?,
         })
     }
+}
+
+fn round_robins(database: &Connection) -> Result<BTreeMap<String, BTreeMap<u64, Vec<String>>>> {
+    let mut query = database.prepare(
+        "SELECT chain.public_primary_key, step.\"order\", user.public_primary_key FROM alerts_escalationpolicy AS step \
+         JOIN alerts_escalationchain AS chain ON chain.id = step.escalation_chain_id \
+         JOIN alerts_escalationpolicy_notify_to_users_queue AS queue ON queue.escalationpolicy_id = step.id \
+         JOIN user_management_user AS user ON user.id = queue.user_id WHERE step.step = ?",
+    )?;
+    let (mut rows, mut chains) = (query.query([IMPORTANT_ROUND_ROBIN])?, BTreeMap::new());
+    while let Some(row) = rows.next()? {
+        let steps: &mut BTreeMap<u64, Vec<String>> = chains.entry(row.get(0)?).or_default();
+        steps.entry(row.get::<_, u32>(1)?.into()).or_default().push(row.get(2)?);
+    }
+    Ok(chains)
 }

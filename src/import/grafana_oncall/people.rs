@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 
 use pd_base::kind::Kind;
 use pd_wire::configuration::{Member, Team, User};
-use serde_json::Value;
 
 use super::{Account, Database};
 use crate::builder::{Builder, Notification};
-use crate::json::{given, id, items, number, text};
+use crate::field::{Field, given, id, items, number, text};
 
-pub(super) fn people(out: &mut Builder, account: &Account, database: &Database) {
+const ROLES: [(&str, &str); 4] =
+    [("admin", "admin"), ("editor", "user"), ("viewer", "observer"), ("none", "observer")];
+
+pub(super) fn people(out: &mut Builder, account: &Account, database: Option<&Database>) {
     account.users.iter().for_each(|it| user(out, it, account.rules.of(&it["id"]), database));
     for team in &account.teams {
         let name = out.unique_name(Kind::Team, text(&team["name"]));
@@ -19,54 +21,69 @@ pub(super) fn people(out: &mut Builder, account: &Account, database: &Database) 
             .into_iter()
             .map(|email| Member { user: email.clone(), role: Some("responder".to_owned()) })
             .collect();
+        // Nothing is sent to a team's address.
+        team.ignore(&["id", "grafana_id", "email", "avatar_url"]);
+        out.list_unread("teams", &name, team);
         out.team(id(team), Team { name, members: Some(members), ..Team::default() });
     }
 }
 
-pub(super) fn members<'a>(account: &'a Account, team: &'a Value) -> impl Iterator<Item = &'a str> {
-    account.users.iter().filter(move |it| items(&it["teams"]).any(|id| id == team)).map(|it| text(&it["id"]))
+pub(super) fn members<'a>(account: &'a Account, team: &'a Field) -> impl Iterator<Item = &'a str> {
+    let is_member = move |user: &&Field| items(&user["teams"]).any(|id| id == text(team));
+    account.users.iter().filter(is_member).map(|user| text(&user["id"]))
 }
 
-fn user(out: &mut Builder, user: &Value, rules: &[Value], database: &Database) {
+/// Grafana OnCall does not notify them, unless they have a right that its API does not show.
+pub(super) fn viewers(account: &Account) -> impl Iterator<Item = &Field> {
+    account.users.iter().filter(|user| user["role"].one_of(&ROLES) == Some("observer"))
+}
+
+fn user(out: &mut Builder, user: &Field, rules: &[Field], database: Option<&Database>) {
     let email = text(&user["email"]).to_lowercase();
-    let (phone, mut steps) = (database.phones.get(&email), Vec::new());
-    if phone.is_none() && user["is_phone_number_verified"] == true {
+    let phone = database.and_then(|database| database.phones.get(&email));
+    if user["is_phone_number_verified"] == true && phone.is_none() {
         out.skip(&email, "telephone numbers, which only --database gives");
     }
-    let has_important = rules.iter().any(|it| it["important"] == true);
+    let steps = notifications(out, &email, phone, rules);
+    let contacts =
+        phone.into_iter().flat_map(|phone| ["sms", "phone"].map(|kind| (kind, phone.clone()))).collect();
+    let name = database.and_then(|database| database.names.get(&email));
+    let translated = User {
+        name: name.map_or(text(&user["username"]), String::as_str).to_owned(),
+        email,
+        role: Some(user["role"].one_of(&ROLES).unwrap_or("observer").to_owned()),
+        time_zone: given(&user["timezone"]),
+        ..User::default()
+    };
+    // Rules that notify by Slack are listed.
+    user.ignore(&["id", "grafana_id", "slack", "teams"]);
+    out.list_unread("users", &translated.email, user);
+    out.user(id(user), translated, contacts, steps);
+}
+
+fn notifications(
+    out: &mut Builder,
+    email: &str,
+    phone: Option<&String>,
+    rules: &[Field],
+) -> Vec<Notification> {
+    let (has_important, mut steps) = (rules.iter().any(|it| it["important"] == true), Vec::new());
     for (urgency, important) in [("high", has_important), ("low", false)] {
         let mut after = 0_u64;
         for rule in rules.iter().filter(|it| (it["important"] == true) == important) {
-            let mut notify = |channel, to: Option<&String>| {
-                steps.extend(to.map(|to| Notification { urgency, after, channel, address: to.clone() }))
+            let mut notify = |channel, to: Option<&str>| {
+                steps.extend(to.map(|to| Notification { urgency, after, channel, address: to.to_owned() }))
             };
             match text(&rule["type"]) {
                 "wait" => after = after.saturating_add(number(&rule["duration"])),
-                "notify_by_email" => notify("email", Some(&email)),
-                "notify_by_sms" => notify("sms", phone),
-                "notify_by_phone_call" => notify("phone", phone),
-                _ => out.skip(&email, "notification by chat, webhook or Grafana's app"),
+                "notify_by_email" => notify("email", Some(email)),
+                "notify_by_sms" => notify("sms", phone.map(String::as_str)),
+                "notify_by_phone_call" => notify("phone", phone.map(String::as_str)),
+                _ => out.skip(email, "notification by chat, webhook or Grafana's app"),
             }
+            rule.ignore(&["id", "position"]);
+            out.list_unread("notification rules", email, rule);
         }
     }
-    let role = match text(&user["role"]) {
-        "admin" => "admin",
-        "editor" => "user",
-        _ => "observer",
-    };
-    let contacts =
-        phone.into_iter().flat_map(|phone| ["sms", "phone"].map(|kind| (kind, phone.clone()))).collect();
-    let name = database.names.get(&email).map_or(text(&user["username"]), String::as_str).to_owned();
-    out.user(
-        id(user),
-        User {
-            email,
-            name,
-            role: Some(role.to_owned()),
-            time_zone: given(&user["timezone"]),
-            ..User::default()
-        },
-        contacts,
-        steps,
-    );
+    steps
 }

@@ -1,148 +1,100 @@
-//! Translates escalation chains to policies, and makes a service of each integration.
+//! Makes a service of each integration, with its routes, templates and heartbeat, and notes what became of its alerts.
 
-use std::collections::BTreeMap;
+use std::time::Duration;
 
-use pd_base::integration::settings::Settings;
+use pd_base::integration::settings::{Opening, Settings, Templates};
 use pd_base::integration::{IntegrationKind, key_of_grafana_oncall};
-use pd_wire::configuration::{Heartbeat, Integration, Policy, Service, Window};
+use pd_domain::expression::{Condition, Template};
+use pd_domain::user::Urgency;
+use pd_wire::configuration::{Heartbeat, Integration, Service, Window};
 use serde_json::Value;
 
-use super::{Account, Database, people};
-use crate::builder::{Builder, Route, Step};
-use crate::json::{given, id, items, literal, number, text, time};
+use super::chains::Chains;
+use super::{Account, Database, jinja, patterns};
+use crate::builder::Builder;
+use crate::field::{Field, given, text, time};
+use crate::json;
 use crate::layers::length;
+use crate::routes::{Before, Route};
+use crate::routing::{PastAlert, Reached};
 
-/// How often Grafana OnCall repeats a chain.
-const REPEATS: u8 = 5;
 /// Its longest period of a heartbeat, in seconds: a shorter guess would page for nothing.
 const UNKNOWN_PERIOD: u64 = 24 * 60 * 60;
+/// An alert group that is resolved so soon was not escalated.
+const ESCALATES_AFTER: Duration = Duration::from_secs(10);
+/// A key that merges only equal bodies.
+const WHOLE_BODY: &str = "{{ event }}";
 
-pub(super) fn services(out: &mut Builder, account: &Account, database: &Database) {
-    let chains: BTreeMap<_, _> = account.chains.iter().map(|it| (id(it), chain(out, account, it))).collect();
-    let paging = |out: &mut Builder, route: &Value| {
-        let chain = route["escalation_chain_id"].as_str()?;
-        Some(chains.get(chain).cloned().flatten().unwrap_or_else(|| out.spare()))
-    };
-    for it in &account.integrations {
-        let routes =
-            (1..).zip(account.routes.of(&it["id"])).filter(|(_, it)| it["is_the_last_route"] != true);
-        let routes = routes
-            .map(|(number, it)| Route {
-                name: format!("route {number}"),
-                condition: condition(it),
-                to: paging(out, it),
-            })
-            .collect();
-        let default = paging(out, &it["default_route"]);
-        let index = out.service(text(&it["name"]), default, routes);
-        integration(out, index, it, database);
-    }
+/// What an integration takes: its routes and templates see that.
+#[derive(Clone, Copy, PartialEq)]
+enum Sender {
+    /// A body whose default templates are this key and this condition.
+    Webhook {
+        key: &'static str,
+        resolve_if: &'static str,
+    },
+    /// A group of Alertmanager.
+    Group,
+    /// Each alert of such a group, in an integration that is called legacy there.
+    Legacy,
+    OldGrafana,
+    Mail,
+    Sns,
+    /// People page by hand.
+    Nobody,
 }
 
-/// There a regular expression is searched in the request's JSON. Only words mean the same in an event here.
-fn condition(route: &Value) -> Result<String, &'static str> {
-    let words: Vec<_> = text(&route["routing_regex"])
-        .split('|')
-        .map(|it| it.trim_start_matches(".*").trim_end_matches(".*"))
-        .collect();
-    let is_plain =
-        |word: &&str| !word.is_empty() && word.chars().all(|c| c.is_alphanumeric() || "-_ ".contains(c));
-    if route["routing_type"] != "regex" || !words.iter().all(is_plain) {
-        return Err("templates, labels, or regular expressions that are more than words");
-    }
-    Ok(words
-        .iter()
-        .map(|word| format!("{} in custom_details|string", literal(word)))
-        .collect::<Vec<_>>()
-        .join(" or "))
-}
-
-fn chain(out: &mut Builder, account: &Account, chain: &Value) -> Option<Service> {
-    let (name, all) = (text(&chain["name"]), account.steps.of(&chain["id"]));
-    if (0..).zip(all).any(|(position, it)| number(&it["position"]) != position) {
-        out.skip(
-            name,
-            "steps that the API does not show, such as important round robin; compare these chains",
-        );
-    }
-    let mut policy =
-        Policy { name: name.to_owned(), teams: out.team_names(text(&chain["team_id"])), ..Policy::default() };
-    let (mut steps, mut after, mut resolve_after) = (Vec::new(), 0_u64, None);
-    for it in all {
-        let mut page = |targets, round_robin| steps.push(Step { after, targets, round_robin });
-        match text(&it["type"]) {
-            "" => {}
-            "wait" => after = after.saturating_add(number(&it["duration"])),
-            "notify_persons" => page(out.user_targets(items(&it["persons_to_notify"]).map(text)), false),
-            "notify_person_next_each_time" => {
-                page(out.user_targets(items(&it["persons_to_notify_next_each_time"]).map(text)), true)
-            }
-            kind @ "notify_on_call_from_schedule" => page(out.schedule_targets(text(&it[kind])), false),
-            "notify_team_members" => {
-                page(out.user_targets(people::members(account, &it["team_to_notify"])), false)
-            }
-            "repeat_escalation" => policy.num_loops = REPEATS,
-            "resolve" if after > 0 => {
-                resolve_after = Some(after.saturating_mul(u64::from(policy.num_loops) + 1))
-            }
-            other => out.skip(name, &format!("steps of the type {other}")),
-        }
-    }
-    let has = |important: bool| all.iter().any(|it| it["important"] == important);
-    if has(true) && has(false) {
-        out.skip(name, "default steps beside important ones; here all are of high urgency");
-    }
-    if !has(true) {
-        out.skip(name, "chains without an important step have low urgency here, which keeps to quiet hours");
-    }
-    let last_wait = steps.last().map_or(0, |last| after - last.after);
-    let urgency = Some(if has(true) { "high" } else { "low" }.to_owned());
-    Some(Service {
-        urgency,
-        auto_resolve_timeout: resolve_after.map(length),
-        ..out.policy(policy, steps, last_wait)?
-    })
-}
-
-fn integration(out: &mut Builder, index: usize, it: &Value, database: &Database) {
-    let name = out.service_at(index).name.clone();
+pub(super) fn service(
+    out: &mut Builder,
+    account: &Account,
+    database: Option<&Database>,
+    chains: &Chains,
+    it: &Field,
+) {
+    let (title, sender) = (text(&it["name"]), sender(account, it));
     let token = text(&it["link"]).trim_end_matches('/').rsplit('/').next().unwrap_or_default();
+    let may_resolve = database.is_none_or(|database| !database.never_resolving.contains(token));
+    let templates = templates(out, it, sender, may_resolve);
+    let (description, address) = (given(&it["description_short"]), given(&it["inbound_email"]));
+    // In both of its modes nothing is escalated.
+    let maintenance = it["maintenance_mode"].one_of(&[("maintenance", ()), ("debug", ())]);
+    let maintenance_end =
+        time(&it["maintenance_end_at"]).filter(|end| maintenance.is_some() && *end > out.now);
+    let has_heartbeat = it["heartbeat"].is_object();
+    let default = paging(out, account, chains, title, &it["default_route"]);
+    // Services belong to the teams of their policies.
+    it.ignore(&["id", "team_id", "maintenance_started_at", "heartbeat.link"]);
+    out.list_unread("integrations", title, it);
+
+    let routes = routes(out, account, chains, it, sender);
+    let is_routed = !routes.is_empty() || default.is_none();
+    let before = if it.is_understood() { Before::Understood } else { Before::Unsure };
+    let earlier_rules = out.file.event_rules.as_ref().map_or(0, Vec::len);
+    let index = out.service_after(before, title, default, routes);
+    // Each route has groups of its own, so an alert that gets worse pages by the route that it fits then.
+    for (number, rule) in (1..).zip(out.file.event_rules.iter_mut().flatten().skip(earlier_rules)) {
+        rule.set.insert("dedup_key".to_owned(), format!("{number}/{{{{ dedup_key }}}}"));
+    }
+
+    let name = out.service_at(index).name.clone();
     let key = Some(key_of_grafana_oncall(token))
         .filter(|key| key.len() == 32 && key.chars().all(|c| c.is_ascii_alphanumeric()));
-    let address = given(&it["inbound_email"]).filter(|_| it["type"] == "inbound_email");
-    let kind = match text(&it["type"]).trim_start_matches("legacy_") {
-        _ if address.is_some() => IntegrationKind::Email,
-        "alertmanager" => IntegrationKind::Alertmanager,
-        "grafana" | "grafana_alerting" => IntegrationKind::Grafana,
-        "amazon_sns" => IntegrationKind::Cloudwatch,
-        _ => IntegrationKind::Webhook,
-    };
-    if key.is_none() && it["type"] != "direct_paging" {
+    if key.is_none() && sender != Sender::Nobody {
         out.skip(&name, "senders that need a new key or address, which `pd integration show` prints");
     }
-    if ["grouping_key", "resolve_signal", "acknowledge_signal"]
-        .iter()
-        .any(|template| it["templates"][template].is_string())
-    {
-        out.skip(&name, "templates of integrations; `pd integration test` shows how a body is read here");
+    if sender == Sender::OldGrafana {
+        out.skip(&name, "grouping by the name of an alert; here each of its instances pages");
     }
-    if it["heartbeat"].is_object() {
-        let period = database.periods.get(token).and_then(|it| it.parse().ok()).unwrap_or_else(|| {
-            out.skip(&name, "periods of heartbeats, which only --database gives; here they are a day");
-            UNKNOWN_PERIOD
-        });
-        let heartbeat = Heartbeat {
-            name: name.clone(),
-            service: name.clone(),
-            period: Some(length(period.max(60))),
-            key: key.clone(),
-            ..Heartbeat::default()
-        };
-        out.file.heartbeats.get_or_insert_default().push(heartbeat);
+    if has_heartbeat {
+        heartbeat(out, &name, key.clone(), database.and_then(|database| database.periods.get(token)));
+        if is_routed {
+            out.skip(
+                &name,
+                "routes for missed heartbeats; these page by the default route, or an administrator",
+            );
+        }
     }
-    if let Some(end) =
-        time(&it["maintenance_end_at"]).filter(|end| it["maintenance_mode"].is_string() && *end > out.now)
-    {
+    if let Some(end) = maintenance_end {
         let window = Window {
             description: format!("Maintenance of {name}"),
             services: out.with_routed(index),
@@ -151,8 +103,233 @@ fn integration(out: &mut Builder, index: usize, it: &Value, database: &Database)
         };
         out.file.maintenance_windows.get_or_insert_default().push(window);
     }
-    let settings =
-        address.map(|address| Settings { integration_email: Some(address), ..Settings::default() });
-    out.service_at(index).integrations =
-        Some(vec![Integration { name, kind: Some(kind.name().to_owned()), key, secret: None, settings }]);
+    past_alerts(out, account, chains, it, &name, templates.is_some());
+    let settings = Settings {
+        email_incident_creation: (sender == Sender::Mail).then_some(Opening::OnNewEmailSubject),
+        integration_email: address,
+        templates,
+        ..Settings::default()
+    };
+    let (kind, settings) =
+        (Some(kind(it, sender).name().to_owned()), Some(settings).filter(|it| !it.is_empty()));
+    let service = out.service_at(index);
+    service.description = description;
+    service.integrations = Some(vec![Integration { name, kind, key, secret: None, settings }]);
+}
+
+fn alert_groups<'a>(account: &'a Account, integration: &'a Field) -> impl Iterator<Item = &'a Value> {
+    account.alert_groups.iter().filter(|group| group["integration_id"] == text(&integration["id"]))
+}
+
+fn sender(account: &Account, integration: &Field) -> Sender {
+    const IS_OK: &str = "event.state|string|upper == 'OK'";
+    let formatted = Sender::Webhook { key: "{{ event.alert_uid }}", resolve_if: IS_OK };
+    // The API gives both the same type.
+    let is_legacy = alert_groups(account, integration).any(|group| group["payload"]["labels"].is_object());
+    let group = if is_legacy { Sender::Legacy } else { Sender::Group };
+    let any = Sender::Webhook { key: WHOLE_BODY, resolve_if: IS_OK };
+    let types = [
+        ("webhook", any),
+        ("formatted_webhook", formatted),
+        ("zabbix", formatted),
+        ("elastalert", formatted),
+        (
+            "kapacitor",
+            Sender::Webhook { key: "{{ event.id }}", resolve_if: "event.level is startingwith('OK')" },
+        ),
+        ("alertmanager", group),
+        ("grafana_alerting", group),
+        ("grafana", Sender::OldGrafana),
+        ("inbound_email", Sender::Mail),
+        ("amazon_sns", Sender::Sns),
+        ("direct_paging", Sender::Nobody),
+        ("manual", Sender::Nobody),
+        ("maintenance", Sender::Nobody),
+    ];
+    integration["type"].one_of(&types).unwrap_or(any)
+}
+
+fn kind(integration: &Field, sender: Sender) -> IntegrationKind {
+    match sender {
+        Sender::Group if integration["type"] == "alertmanager" => IntegrationKind::Alertmanager,
+        Sender::Group | Sender::OldGrafana => IntegrationKind::Grafana,
+        Sender::Mail => IntegrationKind::Email,
+        Sender::Sns => IntegrationKind::Cloudwatch,
+        // Only this kind has templates.
+        Sender::Webhook { .. } | Sender::Legacy | Sender::Nobody => IntegrationKind::Webhook,
+    }
+}
+
+/// `None`: the type in the sender's path says all. A template that is left out merges and resolves nothing.
+fn templates(out: &mut Builder, integration: &Field, sender: Sender, may_resolve: bool) -> Option<Templates> {
+    let (name, all) = (text(&integration["name"]), &integration["templates"]);
+    let own = ["grouping_key", "resolve_signal", "acknowledge_signal"];
+    if all.entries().any(|(template, it)| !own.contains(&template) && !it.is_default()) {
+        out.skip(name, "templates of titles, messages and links");
+    }
+    all.dismiss();
+    let [grouping, resolving, acknowledging] = own.map(|template| given(&all[template]));
+    let has_own = grouping.is_some() || resolving.is_some() || acknowledging.is_some() || !may_resolve;
+    let Sender::Webhook { key, resolve_if } = sender else {
+        if has_own {
+            out.skip(name, "own grouping and resolving of this type of integration; its default counts");
+        }
+        return (sender == Sender::Legacy).then(|| Templates {
+            each: Some("alerts".to_owned()),
+            dedup_key: Some("{{ event.labels }}".to_owned()),
+            resolve_if: Some("event.status == 'resolved'".to_owned()),
+            summary: Some("{{ event.labels.alertname }}".to_owned()),
+            ..Templates::default()
+        });
+    };
+    let dedup_key = grouping.map_or_else(
+        || key.to_owned(),
+        |template| {
+            jinja::key(&template, "event").filter(|key| Template::new(key).error().is_none()).unwrap_or_else(|| {
+                out.skip(name, "templates that group, and are more than fields; here only equal bodies are one alert");
+                WHOLE_BODY.to_owned()
+            })
+        },
+    );
+    let mut condition = |template: String| {
+        let condition =
+            jinja::condition(&template, "event").filter(|it| Condition::new(it).error().is_none());
+        condition.unwrap_or_else(|| {
+            out.skip(
+                name,
+                "templates that resolve or acknowledge, and are more than comparisons; here they never do",
+            );
+            "false".to_owned()
+        })
+    };
+    let resolve_if = resolving.map_or_else(|| resolve_if.to_owned(), &mut condition);
+    let templates = Templates {
+        dedup_key: Some(dedup_key),
+        resolve_if: Some(if may_resolve { resolve_if } else { "false".to_owned() }),
+        acknowledge_if: acknowledging.map(condition),
+        ..Templates::default()
+    };
+    has_own.then_some(templates)
+}
+
+fn routes(
+    out: &mut Builder,
+    account: &Account,
+    chains: &Chains,
+    integration: &Field,
+    sender: Sender,
+) -> Vec<Route> {
+    let name = text(&integration["name"]);
+    let all = account.routes.of(&integration["id"]).iter().filter(|route| route["is_the_last_route"] != true);
+    let route = |(number, route): (usize, &Field)| {
+        let (condition, to) = (condition(route, sender), paging(out, account, chains, name, route));
+        route.ignore(&["position"]);
+        out.list_unread("routes", name, route);
+        let condition = if route.is_understood() { condition } else { Err("fields that are not understood") };
+        Route { name: format!("route {number}"), condition, to }
+    };
+    (1..).zip(all).map(route).collect()
+}
+
+/// The details of an event from one of its paths are the whole body.
+fn condition(route: &Field, sender: Sender) -> Result<String, &'static str> {
+    let term = text(&route["routing_regex"]);
+    let condition = match (text(&route["routing_type"]), sender) {
+        (_, Sender::Sns | Sender::Nobody) => return Err("a sender whose alerts look different here"),
+        // Older versions have no other type.
+        ("regex" | "", Sender::Mail) if !term.contains(['"', '^', '$']) => {
+            patterns::in_text(term, "(summary ~ ' ' ~ source ~ ' ' ~ custom_details.body)")
+        }
+        (_, Sender::Mail) => None,
+        ("regex" | "", _) => patterns::in_json(term, "custom_details"),
+        // A group has no such fields: the integration may be a legacy one without recent alerts.
+        ("jinja2", Sender::Group)
+            if ["payload.labels", "payload.annotations"].iter().any(|it| term.contains(it)) =>
+        {
+            None
+        }
+        ("jinja2", _) => jinja::condition(term, "custom_details"),
+        _ => return Err("labels"),
+    };
+    condition
+        .filter(|_| !term.is_empty())
+        .ok_or("templates or regular expressions that conditions cannot express")
+}
+
+/// Where a route leads. `None`: it has no chain.
+fn paging(
+    out: &mut Builder,
+    account: &Account,
+    chains: &Chains,
+    name: &str,
+    route: &Field,
+) -> Option<Service> {
+    let has_slack = || account.users.iter().any(|user| user["slack"].is_object());
+    for (chat, it) in route.entries().filter(|(_, it)| it.entries().any(|(field, _)| field == "enabled")) {
+        // Slack is on by default, and means the default channel then.
+        if it["enabled"] == true && (chat != "slack" || !it["channel_id"].is_default() || has_slack()) {
+            out.skip(name, "posts of routes in chats; `pd channel create` makes team channels");
+        }
+        it.dismiss();
+    }
+    route.ignore(&["id"]);
+    let chain = route["escalation_chain_id"].as_str()?;
+    Some(chains.get(chain).cloned().flatten().unwrap_or_else(|| out.spare()))
+}
+
+/// Each integration has one there, which counts after its first ping, as here.
+fn heartbeat(out: &mut Builder, name: &str, key: Option<String>, period: Option<&String>) {
+    let period = period.and_then(|period| period.parse().ok()).unwrap_or_else(|| {
+        out.skip(name, "periods of heartbeats, which only --database gives; here they are a day");
+        UNKNOWN_PERIOD
+    });
+    let heartbeat = Heartbeat {
+        name: name.to_owned(),
+        service: name.to_owned(),
+        period: Some(length(period.max(60))),
+        paused: (period == 0).then_some(true),
+        key,
+        ..Heartbeat::default()
+    };
+    out.file.heartbeats.get_or_insert_default().push(heartbeat);
+}
+
+/// Those that came by its path, and whose route still exists.
+fn past_alerts(
+    out: &mut Builder,
+    account: &Account,
+    chains: &Chains,
+    it: &Field,
+    name: &str,
+    has_templates: bool,
+) {
+    let past = |group: &Value| {
+        let (at, payload) = (json::time(&group["created_at"])?, &group["payload"]);
+        let ended_at_once =
+            json::time(&group["resolved_at"]).is_some_and(|end| end < at.plus(ESCALATES_AFTER));
+        if ended_at_once || payload.is_null() || payload.get("is_oncall_heartbeat").is_some() {
+            return None;
+        }
+        let route = account
+            .routes
+            .of(&it["id"])
+            .iter()
+            .find(|route| route["id"] == json::text(&group["route_id"]))?;
+        let reached = chains.get(text(&route["escalation_chain_id"])).and_then(Option::as_ref).map_or(
+            Reached::Nobody,
+            |to| {
+                let urgency = if to.urgency.as_deref() == Some("low") { Urgency::Low } else { Urgency::High };
+                Reached::Policy { name: to.escalation_policy.clone(), urgency: Some(urgency) }
+            },
+        );
+        let body = if has_templates {
+            payload.clone()
+        } else {
+            let events = pd_senders::as_grafana_oncall(text(&it["type"]), payload)?.events;
+            serde_json::from_slice(&events.first()?.encode()).ok()?
+        };
+        let title = json::text(&group["title"]).trim().to_owned();
+        Some(PastAlert { service: name.to_owned(), integration: name.to_owned(), title, at, body, reached })
+    };
+    out.alerts.extend(alert_groups(account, it).filter_map(past));
 }

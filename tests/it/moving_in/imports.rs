@@ -153,8 +153,11 @@ fn grafana_oncall_s_senders_change_only_the_host() {
     let (rig, source) = (start(), grafana::serve(SIZE));
     let tables = format!(
         "CREATE TABLE user_management_user AS
-           SELECT 'User3@example.org' email, 'Third' name, '+493023125003' _verified_phone_number, 1 is_active;
-         CREATE TABLE alerts_alertreceivechannel AS SELECT 1 id, '{}' token;
+           SELECT 3 id, 'U3' public_primary_key, 'User3@example.org' email, 'Third' name, '+493023125003' _verified_phone_number, 1 is_active;
+         CREATE TABLE alerts_alertreceivechannel AS SELECT 1 id, '{}' token, 1 allow_source_based_resolving;
+         CREATE TABLE alerts_escalationchain AS SELECT 1 id, 'C2' public_primary_key;
+         CREATE TABLE alerts_escalationpolicy AS SELECT 1 id, 1 escalation_chain_id, 5 \"order\", 20 step;
+         CREATE TABLE alerts_escalationpolicy_notify_to_users_queue AS SELECT 1 escalationpolicy_id, 3 user_id;
          CREATE TABLE heartbeat_integrationheartbeat AS SELECT 1 alert_receive_channel_id, 600 timeout_seconds;",
         grafana::key(0)
     );
@@ -162,7 +165,12 @@ fn grafana_oncall_s_senders_change_only_the_host() {
     let command = import("grafana-oncall", &source, "--database oncall.db");
     has(
         &ends(&rig, PARTLY, &command),
-        &[PROVED, "only e-mail pages", "give these schedules layers: `schedule 3`\n"],
+        &[
+            PROVED,
+            "the same for 2 of the latest 2 alerts",
+            "only e-mail pages",
+            "give these schedules layers: `schedule 3`\n",
+        ],
     );
     has(&ends(&rig, PARTLY, &command), &[PROVED, "nothing to do", "\n0 overrides created"]);
     has(
@@ -170,13 +178,21 @@ fn grafana_oncall_s_senders_change_only_the_host() {
         &["high urgency, after 5 min: phone", "U0, U1, then after 15 min", "repeated 5 times"],
     );
     assert_eq!(exported(&rig, "heartbeats", "hook 0")["period"], "10m");
+    let levels = &exported(&rig, "escalation_policies", "chain 2")["levels"];
+    assert_eq!(levels[12]["targets"], json!([{"user": "user3@example.org"}]), "the step that the API hides");
     let path = format!("/integrations/v1/formatted_webhook/{}/", grafana::key(0));
     assert_eq!(
         post(&rig, &path, &json!({"alert_uid": "a", "title": "billing is down", "state": "alerting"})),
         200
     );
     assert_eq!(incident(&rig, 1)["service"]["summary"], "hook 0 / route 1");
-    assert_eq!(post(&rig, &path, &json!({"alert_uid": "a", "state": "OK"})), 200);
+    assert_eq!(post(&rig, &path, &json!({"alert_uid": "a", "title": "billing", "state": "OK"})), 200);
+    // Two alerts with one message, of which neither is an all-clear.
+    let any = format!("/integrations/v1/webhook/{}/", grafana::key(1));
+    for (number, status) in [(2, "open"), (3, "closed")] {
+        assert_eq!(post(&rig, &any, &json!({"message": "door", "status": status})), 200);
+        assert_eq!(incident(&rig, number)["status"], "triggered");
+    }
     assert_eq!(rig.get(&format!("{path}heartbeat/")).status, 200);
     rig.wait_until("both count", LIMIT, || {
         incident(&rig, 1)["status"] == "resolved"

@@ -20,7 +20,7 @@ pub fn key(integration: usize) -> String {
 }
 
 pub fn serve(size: Size) -> Source {
-    let (mut lists, mut responses, hours) = (Lists::default(), Responses::new(), Hours::in_zone("UTC"));
+    let (mut lists, mut responses, hours) = (Lists::default(), Responses::new(), Hours::of_weeks("UTC", 55));
     lists.add("teams", json!({"id": "T", "name": "ops"}));
     for n in 0..size.users {
         let (id, teams) = (format!("U{n}"), Vec::from_iter((n < 2).then_some("T")));
@@ -41,7 +41,8 @@ pub fn serve(size: Size) -> Source {
         );
     }
     (0..size.services).for_each(|n| integration(&mut lists, n));
-    lists.add("routes", json!({"integration_id": "I0", "escalation_chain_id": "C1", "routing_type": "regex", "routing_regex": ".*billing.*"}));
+    lists.add("routes", json!({"id": "R", "integration_id": "I0", "escalation_chain_id": "C1", "routing_type": "regex", "routing_regex": ".*billing.*"}));
+    alert_groups(&mut lists, &mut responses, &hours);
     responses.insert("/api/v1/shift_swaps".to_owned(), json!({"results": lists.0.remove("swaps")}));
     for (name, all) in lists.0 {
         for (page, results) in (1..).zip(all.chunks(100)) {
@@ -53,6 +54,16 @@ pub fn serve(size: Size) -> Source {
         }
     }
     Source::start("secret", "ratelimit-reset", responses)
+}
+
+/// Two that took the route of the first integration. Only the first alert of a group says why.
+fn alert_groups(lists: &mut Lists, responses: &mut Responses, hours: &Hours) {
+    let alert = |title: &str| json!({"payload": {"alert_uid": "past", "title": title}});
+    for (id, count, last) in [("G1", 1, "billing is down"), ("G2", 3, "fine again")] {
+        lists.add("alert_groups", json!({"id": id, "integration_id": "I0", "route_id": "R", "created_at": hours.at(0), "alerts_count": count, "last_alert": alert(last)}));
+    }
+    let first = "/api/v1/alerts?alert_group_id=G2&perpage=1&page=3";
+    responses.insert(first.to_owned(), json!({"results": [alert("billing is slow")]}));
 }
 
 fn integration(lists: &mut Lists, n: usize) {

@@ -99,6 +99,10 @@ pub struct Hours(Vec<(Timestamp, usize)>);
 
 impl Hours {
     pub fn in_zone(zone: &str) -> Self {
+        Self::of_weeks(zone, 20)
+    }
+
+    fn of_weeks(zone: &str, weeks: i64) -> Self {
         let zone = TimeZone::get(zone).unwrap();
         let now = Timestamp::from_millisecond(SystemClock::new().now().as_millis()).unwrap();
         let monday = zone
@@ -109,7 +113,7 @@ impl Hours {
             .nth_weekday(-2, jiff::civil::Weekday::Monday)
             .unwrap();
         let first = zone.to_timestamp(monday.into()).unwrap();
-        let all = (0..20 * WEEK as i64).map(|n| first + SignedDuration::from_hours(n));
+        let all = (0..weeks * WEEK as i64).map(|n| first + SignedDuration::from_hours(n));
         Self(
             all.map(|at| (at, zone.to_datetime(at).duration_since(monday.into()).as_hours() as usize))
                 .collect(),

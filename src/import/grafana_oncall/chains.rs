@@ -1,0 +1,243 @@
+//! Translates escalation chains to policies. A chain is a program: steps page, wait, go back to the start, or resolve.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pd_wire::configuration::{Policy, Service, Target};
+
+use super::{Account, Database, people};
+use crate::builder::{Builder, LEVELS_MAX, Step};
+use crate::field::{Field, id, items, number, text};
+use crate::layers::length;
+use crate::routes::UNSURE;
+
+/// How often each step of that kind repeats a chain.
+const REPEATS: u8 = 5;
+/// Of a wait without a length, in seconds.
+const DEFAULT_WAIT: u64 = 5 * 60;
+const HIDDEN: &str = "important round robin, which only --database gives";
+
+/// By the ids of the chains, a service without a name that pages as it does. `None`: it pages nobody.
+pub(super) type Chains = BTreeMap<String, Option<Service>>;
+
+#[derive(PartialEq)]
+enum Action {
+    Page {
+        targets: Vec<Target>,
+        round_robin: bool,
+        important: bool,
+    },
+    Wait(u64),
+    Repeat,
+    Resolve,
+    /// It may tell somebody, or hold the chain up.
+    LeftOut,
+}
+
+pub(super) fn chains(out: &mut Builder, account: &Account, database: Option<&Database>) -> Chains {
+    if database.is_none() && !account.chains.is_empty() {
+        out.note(HIDDEN, "the API does not show these steps, so any chain may end with one");
+    }
+    let mut translate = |chain: &Field| {
+        let name = text(&chain["name"]);
+        let actions = actions(out, account, database, chain);
+        let policy = Policy {
+            name: name.to_owned(),
+            teams: out.team_names(text(&chain["team_id"])),
+            ..Policy::default()
+        };
+        out.list_unread("escalation chains", name, chain);
+        service(out, policy, &actions)
+    };
+    account.chains.iter().map(|chain| (id(chain), translate(chain))).collect()
+}
+
+/// Until the first that resolves.
+fn actions(out: &mut Builder, account: &Account, database: Option<&Database>, chain: &Field) -> Vec<Action> {
+    let (name, mut all) = (text(&chain["name"]), BTreeMap::new());
+    for step in account.steps.of(&chain["id"]) {
+        let (position, action) = (number(&step["position"]), action(out, account, name, step));
+        step.ignore(&["id"]);
+        out.list_unread("steps of escalation chains", name, step);
+        if !step.is_understood() {
+            all.insert((position, 0), Action::LeftOut);
+        }
+        all.insert((position, 1), action);
+    }
+    let hidden = database.and_then(|database| database.round_robins.get(&id(chain)));
+    for (position, users) in hidden.into_iter().flatten() {
+        let targets = in_turn(out, account, name, users.iter().map(String::as_str));
+        all.insert((*position, 1), Action::Page { targets, round_robin: true, important: true });
+    }
+    if database.is_none() {
+        // A step that was deleted leaves the same gap.
+        let gap = (0..).find(|position| !all.contains_key(&(*position, 1))).unwrap_or_default();
+        if all.last_key_value().is_none_or(|((last, _), step)| gap < *last || matches!(step, Action::Wait(_)))
+        {
+            out.skip(name, &format!("chains that seem to have a step of {HIDDEN}"));
+            all.insert((gap, 1), Action::LeftOut);
+        }
+    }
+    let mut all = Vec::from_iter(all.into_values());
+    all.truncate(all.iter().position(|action| *action == Action::Resolve).map_or(all.len(), |last| last + 1));
+    all
+}
+
+fn action(out: &mut Builder, account: &Account, chain: &str, step: &Field) -> Action {
+    let page =
+        |targets, round_robin| Action::Page { targets, round_robin, important: step["important"] == true };
+    match text(&step["type"]) {
+        "wait" => {
+            Action::Wait(Some(number(&step["duration"])).filter(|wait| *wait > 0).unwrap_or(DEFAULT_WAIT))
+        }
+        "repeat_escalation" => Action::Repeat,
+        "resolve" => Action::Resolve,
+        "notify_persons" => {
+            page(users(out, account, chain, items(&step["persons_to_notify"]).map(text)), false)
+        }
+        "notify_person_next_each_time" => page(
+            in_turn(out, account, chain, items(&step["persons_to_notify_next_each_time"]).map(text)),
+            true,
+        ),
+        kind @ "notify_on_call_from_schedule" => page(out.schedule_targets(text(&step[kind])), false),
+        "notify_team_members" => {
+            out.skip(chain, "steps that page a team; here they page those who are its members today");
+            page(users(out, account, chain, people::members(account, &step["team_to_notify"])), false)
+        }
+        other => {
+            out.skip(chain, &format!("steps of the type {}", if other.is_empty() { "none" } else { other }));
+            step.dismiss();
+            Action::LeftOut
+        }
+    }
+}
+
+fn users<'a>(
+    out: &mut Builder,
+    account: &Account,
+    chain: &str,
+    ids: impl Iterator<Item = &'a str>,
+) -> Vec<Target> {
+    let ids = Vec::from_iter(ids);
+    if people::viewers(account).any(|viewer| ids.contains(&text(&viewer["id"]))) {
+        out.skip(chain, "steps with viewers, who are not notified there; here they are paged");
+    }
+    out.user_targets(ids)
+}
+
+/// A round robin goes by user name.
+fn in_turn<'a>(
+    out: &mut Builder,
+    account: &Account,
+    chain: &str,
+    ids: impl Iterator<Item = &'a str>,
+) -> Vec<Target> {
+    let mut ids = Vec::from_iter(ids);
+    let name =
+        |id: &str| account.users.iter().find(|user| user["id"] == id).map(|user| text(&user["username"]));
+    ids.sort_by_cached_key(|id| name(id));
+    users(out, account, chain, ids.into_iter())
+}
+
+fn service(out: &mut Builder, mut policy: Policy, actions: &[Action]) -> Option<Service> {
+    let name = policy.name.clone();
+    let whole = Run::of(actions, REPEATS);
+    let closes = actions.last() == Some(&Action::Resolve);
+    // Without a wait the last page might never be sent.
+    let is_closed_surely = closes && whole.last_wait() > 0 && !actions.contains(&Action::LeftOut);
+    let mut before_pages = actions.iter().take_while(|action| !matches!(action, Action::Page { .. }));
+    let is_delay_sure = !before_pages.any(|action| *action == Action::LeftOut);
+
+    let (steps, last_wait) = levels(out, &mut policy, actions);
+    let service = out.policy(policy, steps, last_wait)?;
+    if closes != is_closed_surely || (service.auto_pause.is_some() && !is_delay_sure) {
+        out.skip(&name, UNSURE);
+    }
+    if is_closed_surely {
+        out.skip(&name, "steps that resolve; here they also end an incident that was acknowledged");
+    }
+    Some(Service {
+        urgency: Some(urgency(out, &name, actions).to_owned()),
+        auto_pause: service.auto_pause.filter(|_| is_delay_sure),
+        auto_resolve_timeout: is_closed_surely.then(|| length(whole.end)),
+        ..service
+    })
+}
+
+fn urgency(out: &mut Builder, chain: &str, actions: &[Action]) -> &'static str {
+    let has = |wanted| {
+        actions.iter().any(|it| matches!(it, Action::Page { important, .. } if *important == wanted))
+    };
+    if !has(true) {
+        out.skip(chain, "chains without an important step have low urgency here, which keeps to quiet hours");
+        return "low";
+    }
+    if has(false) {
+        out.skip(chain, "default steps beside important ones; here all are of high urgency");
+    }
+    "high"
+}
+
+/// The steps, and the wait after the last. Repeats become the policy's loops if these do the same; else each is written out.
+fn levels(out: &mut Builder, policy: &mut Policy, actions: &[Action]) -> (Vec<Step>, u64) {
+    let mut parts = actions.split(|action| *action == Action::Repeat);
+    let (round, rest) = (Run::of(parts.next().unwrap_or_default(), 0), Vec::from_iter(parts));
+    if let ([after], Some(first)) = (rest.as_slice(), round.steps.first()) {
+        let between = round.last_wait() + first.after;
+        if between > 0 && Run::of(after, 0).steps.is_empty() {
+            policy.num_loops = REPEATS;
+            return (round.steps, between);
+        }
+    }
+    let fits = |repeats: &u8| {
+        BTreeSet::from_iter(Run::of(actions, *repeats).steps.iter().map(|step| step.after)).len()
+            <= LEVELS_MAX
+    };
+    let repeats = (0..=REPEATS).rev().find(fits).unwrap_or_default();
+    let run = Run::of(actions, repeats);
+    if !rest.is_empty() && repeats < REPEATS {
+        out.skip(
+            &policy.name,
+            &format!("repeats that do not fit into {LEVELS_MAX} levels; there are fewer here"),
+        );
+    }
+    if !rest.is_empty() && run.steps.iter().any(|step| step.round_robin) {
+        out.skip(&policy.name, "round robin in repeats that are levels here; each level has its own turns");
+    }
+    let last_wait = run.last_wait();
+    (run.steps, last_wait)
+}
+
+/// What a chain does while nobody responds. The five seconds that it takes for a step do not count.
+struct Run {
+    steps: Vec<Step>,
+    /// Seconds after its start.
+    end: u64,
+}
+
+impl Run {
+    fn of(actions: &[Action], repeats: u8) -> Self {
+        let (mut run, mut visits, mut index) =
+            (Self { steps: Vec::new(), end: 0 }, vec![0; actions.len()], 0);
+        while let Some(action) = actions.get(index) {
+            let visit: usize = visits[index];
+            visits[index] += 1;
+            index += 1;
+            match action {
+                Action::Page { targets, round_robin, .. } => {
+                    let mut targets = targets.clone();
+                    let turn = if *round_robin { visit % targets.len().max(1) } else { 0 };
+                    targets.rotate_left(turn);
+                    run.steps.push(Step { after: run.end, targets, round_robin: *round_robin });
+                }
+                Action::Wait(seconds) => run.end = run.end.saturating_add(*seconds),
+                Action::Repeat if visit < usize::from(repeats) => index = 0,
+                Action::Repeat | Action::Resolve | Action::LeftOut => {}
+            }
+        }
+        run
+    }
+
+    fn last_wait(&self) -> u64 {
+        self.steps.last().map_or(0, |last| self.end - last.after)
+    }
+}

@@ -1,0 +1,292 @@
+//! Translates the usual templates of Grafana OnCall, which are Jinja with Python's methods, into expressions. What might
+//! mean something else here is `None`.
+
+use pd_domain::expression::CHARS_MAX;
+
+use super::patterns;
+use crate::json::literal;
+
+/// Python finds the method of a dictionary by such a name, not its entry.
+const METHODS: [&str; 7] = ["items", "keys", "values", "get", "pop", "copy", "update"];
+
+/// A template that says yes or no. `root` is the name here of its `payload`.
+pub(super) fn condition(template: &str, root: &str) -> Option<String> {
+    let mut parser = Parser::new(template, root)?;
+    let expression = if parser.eat("{%") {
+        parser.expect(&["if"])?;
+        let test = parser.any()?;
+        parser.expect(&["%}"])?;
+        parser.one_of(&["True", "true", "1"])?;
+        if parser.expect(&["{%", "else", "%}"]).is_some() {
+            parser.one_of(&["False", "false", "0"])?;
+        }
+        parser.expect(&["{%", "endif", "%}"]).map(|()| test)?
+    } else {
+        parser.expect(&["{{"])?;
+        let start = parser.rest;
+        let test = parser.any().or_else(|| {
+            parser.rest = start;
+            Some(parser.value()?.map(|value| format!("{value}|string|trim|lower in ['1', 'true', 'ok']")))
+        })?;
+        parser.expect(&["}}"]).map(|()| test)?
+    };
+    parser.rest.trim().is_empty().then(|| expression.guarded(&[]))
+}
+
+/// A template of a key. Where it would fail there, the whole body is the key.
+pub(super) fn key(template: &str, root: &str) -> Option<String> {
+    let (mut parser, mut key) = (Parser::new(template, root)?, String::new());
+    while let Some((text, rest)) = parser.rest.split_once("{{") {
+        parser.rest = rest.strip_prefix('-').unwrap_or(rest);
+        let Expression { text: value, needs, .. } = parser.value()?;
+        parser.expect(&["}}"])?;
+        let unless =
+            if needs.is_empty() { String::new() } else { format!(" if {} else {root}", needs.join(" and ")) };
+        key += &format!("{text}{{{{ {value}{unless} }}}}");
+    }
+    key += parser.rest;
+    Some(key).filter(|key| !key.contains("{%") && !key.contains("{#"))
+}
+
+/// There, asking a missing field for a part of it is an error, which makes the whole template false.
+#[derive(Default)]
+struct Expression {
+    text: String,
+    /// Conditions without which it is such an error.
+    needs: Vec<String>,
+    /// Whether it may also be one halfway: `text` is false then, and must not be negated.
+    may_fail: bool,
+}
+
+impl Expression {
+    fn map(self, change: impl FnOnce(&str) -> String) -> Self {
+        Self { text: change(&self.text), ..self }
+    }
+
+    fn needing(mut self, test: &str) -> Self {
+        self.needs.push(format!("{} is {test}", self.text));
+        self
+    }
+
+    /// With those of its needs that are not known to hold.
+    fn guarded(&self, known: &[String]) -> String {
+        let needs =
+            Vec::from_iter(self.needs.iter().filter(|need| !known.contains(need)).map(String::as_str));
+        if needs.is_empty() {
+            self.text.clone()
+        } else {
+            format!("{} and ({})", needs.join(" and "), self.text)
+        }
+    }
+
+    fn join(self, word: &str, next: &Self) -> Self {
+        let may_fail =
+            self.may_fail || next.may_fail || next.needs.iter().any(|need| !self.needs.contains(need));
+        Self {
+            text: format!("{} {word} {}", self.text, next.guarded(&self.needs)),
+            needs: self.needs,
+            may_fail,
+        }
+    }
+}
+
+struct Parser<'a> {
+    rest: &'a str,
+    root: &'a str,
+}
+
+impl<'a> Parser<'a> {
+    fn new(template: &'a str, root: &'a str) -> Option<Self> {
+        // That also bounds the depth of calls.
+        (template.len() <= CHARS_MAX).then_some(Self { rest: template.trim(), root })
+    }
+
+    /// Takes a word or a sign, if it comes next.
+    fn eat(&mut self, token: &str) -> bool {
+        let rest = self.rest.trim_start();
+        // A dash at a delimiter only removes spaces.
+        let rest = if token.ends_with('}') { rest.strip_prefix('-').unwrap_or(rest) } else { rest };
+        let Some(after) = rest.strip_prefix(token) else { return false };
+        if token.ends_with(is_in_name) && after.starts_with(is_in_name) {
+            return false;
+        }
+        self.rest =
+            if matches!(token, "{{" | "{%") { after.strip_prefix('-').unwrap_or(after) } else { after };
+        true
+    }
+
+    /// Takes all of them, or nothing.
+    fn expect(&mut self, tokens: &[&str]) -> Option<()> {
+        let start = self.rest;
+        if tokens.iter().all(|token| self.eat(token)) {
+            return Some(());
+        }
+        self.rest = start;
+        None
+    }
+
+    fn one_of(&mut self, tokens: &[&'static str]) -> Option<&'static str> {
+        tokens.iter().copied().find(|token| self.eat(token))
+    }
+
+    fn take_while(&mut self, belongs: fn(char) -> bool) -> Option<&'a str> {
+        let rest = self.rest.trim_start();
+        let (taken, rest) = rest.split_at(rest.find(|next| !belongs(next)).unwrap_or(rest.len()));
+        (!taken.is_empty()).then(|| self.rest = rest).map(|()| taken)
+    }
+
+    /// A text in quotes, as it is written.
+    fn quoted(&mut self) -> Option<&'a str> {
+        let quote = self.one_of(&["\"", "'"])?;
+        let (text, rest) = self.rest.split_once(quote)?;
+        self.rest = rest;
+        Some(text)
+    }
+
+    fn any(&mut self) -> Option<Expression> {
+        let first = self.all()?;
+        if !self.eat("or") {
+            return Some(first);
+        }
+        let next = self.any()?;
+        (!first.may_fail).then(|| first.join("or", &next))
+    }
+
+    fn all(&mut self) -> Option<Expression> {
+        let first = self.single()?;
+        Some(if self.eat("and") { first.join("and", &self.all()?) } else { first })
+    }
+
+    fn single(&mut self) -> Option<Expression> {
+        if self.eat("not") {
+            return Some(self.single().filter(|test| !test.may_fail)?.map(|test| format!("not ({test})")));
+        }
+        if self.eat("(") {
+            let inner = self.any()?;
+            return self.expect(&[")"]).map(|()| inner.map(|inner| format!("({inner})")));
+        }
+        let left = self.value()?;
+        self.comparison(left)
+    }
+
+    fn comparison(&mut self, mut left: Expression) -> Option<Expression> {
+        if self.eat("is") {
+            let not = if self.eat("not") { "not " } else { "" };
+            let test = self.one_of(&["defined", "undefined", "none", "string", "number"])?;
+            return Some(left.map(|value| format!("{value} is {not}{test}")));
+        }
+        if self.eat(".") {
+            let end = self.one_of(&["startswith", "endswith"])?;
+            let test = if end == "startswith" { "startingwith" } else { "endingwith" };
+            let text = self.argument(Self::text)?;
+            return Some(left.needing("string").map(|value| format!("{value} is {test}({text})")));
+        }
+        if self.eat("|") {
+            let is_json = self.expect(&["json_dumps", "|"]).is_some();
+            let start =
+                if self.one_of(&["regex_search", "regex_match"])? == "regex_match" { "^" } else { "" };
+            let regex = self.argument(Self::quoted)?.replace(r"\\", r"\");
+            let (flag, regex) =
+                regex.strip_prefix("(?i)").map_or(("", regex.as_str()), |regex| ("(?i)", regex));
+            let regex = format!("{flag}{start}({regex})").replace("^(^", "^(");
+            let search = if is_json { patterns::in_json } else { patterns::in_text };
+            let test = search(&regex, &left.text)?;
+            return Some(left.map(|_| format!("({test})")));
+        }
+        let operator = match self.expect(&["not", "in"]) {
+            Some(()) => "not in",
+            None => self.one_of(&["==", "!=", "<=", ">=", "<", ">", "in"])?,
+        };
+        let right = self.value()?;
+        if operator.starts_with(['<', '>']) {
+            right.text.parse::<f64>().ok()?;
+            left = left.needing("number");
+        }
+        left.needs.extend(right.needs);
+        Some(left.map(|left| format!("{left} {operator} {}", right.text)))
+    }
+
+    fn argument<T>(&mut self, parse: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
+        self.expect(&["("])?;
+        parse(self).filter(|_| self.eat(")"))
+    }
+
+    fn text(&mut self) -> Option<String> {
+        self.quoted().filter(|text| !text.contains('\\')).map(literal)
+    }
+
+    fn constant(&mut self) -> Option<String> {
+        if let Some(word) = self.one_of(&["True", "true", "False", "false", "None", "none", "{}"]) {
+            return Some(word.to_lowercase());
+        }
+        if !self.eat("[") {
+            let number = self.take_while(|next| next.is_ascii_digit() || next == '.');
+            return number.map(str::to_owned).or_else(|| self.text());
+        }
+        let mut items = Vec::new();
+        while !self.eat("]") {
+            items.push(self.constant()?);
+            self.eat(",");
+        }
+        Some(format!("[{}]", items.join(", ")))
+    }
+
+    /// A constant, or a part of the payload with its filters.
+    fn value(&mut self) -> Option<Expression> {
+        if !self.eat("payload") {
+            return Some(Expression { text: self.constant()?, ..Expression::default() });
+        }
+        let mut value = self.path()?;
+        loop {
+            let methods = [("lower", "lower"), ("upper", "upper"), ("strip", "trim")];
+            let method = methods.iter().find(|(method, _)| self.expect(&[".", method, "(", ")"]).is_some());
+            let filters = ["lower", "upper", "trim", "string"];
+            let filter = if let Some((_, filter)) = method {
+                value = value.needing("string");
+                (*filter).to_owned()
+            } else if let Some(filter) = filters.iter().find(|filter| self.expect(&["|", filter]).is_some()) {
+                (*filter).to_owned()
+            } else if self.expect(&["|", "default"]).is_some() {
+                format!("default({})", self.argument(Self::constant)?)
+            } else {
+                return Some(value);
+            };
+            value.text += &format!("|{filter}");
+        }
+    }
+
+    fn path(&mut self) -> Option<Expression> {
+        let (mut path, mut is_there) =
+            (Expression { text: self.root.to_owned(), ..Expression::default() }, true);
+        loop {
+            let (start, mut default) = (self.rest, None);
+            let part = if self.expect(&[".", "get", "("]).is_some() {
+                let name = self.text()?;
+                default = Some(if self.eat(",") { self.constant()? } else { "none".to_owned() });
+                self.expect(&[")"]).map(|()| format!("[{name}]"))?
+            } else if self.eat("[") {
+                let index = self.constant()?;
+                self.expect(&["]"]).map(|()| format!("[{index}]"))?
+            } else if let Some(name) = self.eat(".").then(|| self.take_while(is_in_name)).flatten()
+                && !self.eat("(")
+            {
+                (!METHODS.contains(&name)).then(|| format!(".{name}"))?
+            } else {
+                self.rest = start;
+                return Some(path);
+            };
+            if !is_there {
+                path = path.needing("defined");
+            }
+            path.text += &part;
+            is_there = default.as_deref() == Some("{}") && self.rest.starts_with(['.', '[']);
+            if let Some(default) = default.filter(|_| !is_there) {
+                return Some(path.map(|path| format!("{path}|default({default})")));
+            }
+        }
+    }
+}
+
+fn is_in_name(next: char) -> bool {
+    next.is_ascii_alphanumeric() || next == '_'
+}

@@ -1,0 +1,104 @@
+//! Turns regular expressions into conditions, where these mean the same: words, alternatives, `.`, `.*` and anchors.
+
+use crate::json::literal;
+
+const ALTERNATIVES_MAX: usize = 30;
+
+/// Whether the expression is found in the text that `subject` gives.
+pub(super) fn in_text(regex: &str, subject: &str) -> Option<String> {
+    condition(regex, subject, |pattern| Some(pattern.to_owned()))
+}
+
+/// Whether it is found in the JSON of the object that `subject` gives. A condition can only search in another notation:
+/// with sorted keys, single quotes, `True` and `None`, and without escapes for other alphabets.
+pub(super) fn in_json(regex: &str, subject: &str) -> Option<String> {
+    let spaces = [r"\s*", r"\s+", r"\s?", r"\s", " ?", " *"];
+    let regex =
+        spaces.iter().fold(regex.to_owned(), |regex, space| regex.replace(&format!("\":{space}"), "\": "));
+    condition(&regex, &format!("{subject}|string"), |pattern| {
+        let word = pattern.trim_matches('*');
+        let is_constant =
+            ["true", "false", "null", "none"].iter().any(|it| it.contains(&word.to_lowercase()));
+        let is_unsure = !word.is_ascii()
+            || word.contains(['*', '\'', '\\', '{', '}'])
+            || word.contains("\",")
+            || (word.matches('"').count() % 2 == 1 && !word.contains("\":"));
+        if !pattern.starts_with('*')
+            || !pattern.ends_with('*')
+            || is_unsure
+            || (is_constant && !word.is_empty())
+        {
+            return None;
+        }
+        // The rest of a text decides by which quotes it is written.
+        let open = if word.ends_with('"') { "': '" } else { "': ?" };
+        let notation = [
+            ("\": \"", open),
+            ("\": true", "': True"),
+            ("\": false", "': False"),
+            ("\": null", "': None"),
+            ("\"", "'"),
+        ];
+        Some(notation.iter().fold(pattern.to_owned(), |pattern, (json, here)| pattern.replace(json, here)))
+    })
+}
+
+fn condition(regex: &str, subject: &str, adapt: impl Fn(&str) -> Option<String>) -> Option<String> {
+    let folded = regex.strip_prefix("(?i)");
+    let subject = if folded.is_some() { format!("{subject}|lower") } else { subject.to_owned() };
+    let mut rest = folded.unwrap_or(regex);
+    let all = alternatives(&mut rest).filter(|_| rest.is_empty())?;
+    let test = |anchored: &String| {
+        let pattern = anchored.strip_prefix('^').map_or_else(|| format!("*{anchored}"), str::to_owned);
+        let pattern = pattern.strip_suffix('$').map_or_else(|| format!("{pattern}*"), str::to_owned);
+        let pattern = adapt(&pattern).filter(|pattern| !pattern.contains(['^', '$']))?;
+        let pattern = if folded.is_some() { pattern.to_lowercase() } else { pattern };
+        let word = pattern.trim_matches('*');
+        // `in` reads better, but fails for what is no text.
+        let is_word = pattern.starts_with('*') && pattern.ends_with('*') && !word.contains(['*', '?']);
+        Some(if is_word && subject.contains("|string") {
+            format!("{} in {subject}", literal(word))
+        } else {
+            format!("{subject} is matching({})", literal(&pattern))
+        })
+    };
+    Some(all.iter().map(test).collect::<Option<Vec<_>>>()?.join(" or "))
+}
+
+/// Patterns with `*`, `?` and the anchors, until the end of the expression or of its group.
+fn alternatives(rest: &mut &str) -> Option<Vec<String>> {
+    let (mut done, mut open) = (Vec::new(), vec![String::new()]);
+    while let Some(next) = rest.chars().next().filter(|next| *next != ')') {
+        *rest = &rest[next.len_utf8()..];
+        let mut eat = |start: &str| rest.strip_prefix(start).map(|after| *rest = after).is_some();
+        let endings = match next {
+            '|' => {
+                done.append(&mut open);
+                open.push(String::new());
+                continue;
+            }
+            '(' => {
+                eat("?:");
+                let group = alternatives(rest)?;
+                *rest = rest.strip_prefix(')')?;
+                group
+            }
+            '.' if eat("*") => vec!["*".to_owned()],
+            '.' if eat("+") => vec!["?*".to_owned()],
+            '.' => vec!["?".to_owned()],
+            '\\' => {
+                let escaped = rest.chars().next().filter(|it| " \"'.-_/:=@,()[]|+".contains(*it))?;
+                *rest = &rest[1..];
+                vec![escaped.to_string()]
+            }
+            '*' | '+' | '?' | '[' | '{' => return None,
+            plain => vec![plain.to_string()],
+        };
+        open = open.iter().flat_map(|start| endings.iter().map(move |end| format!("{start}{end}"))).collect();
+        if done.len() + open.len() > ALTERNATIVES_MAX {
+            return None;
+        }
+    }
+    done.append(&mut open);
+    Some(done)
+}
