@@ -38,6 +38,7 @@ mod zabbix;
 use serde_json::Value;
 
 pub use self::event::{NewEvent, encode_all};
+pub use self::grafana_oncall::as_grafana_oncall;
 use self::long_list::LongList;
 use self::templates::{Budget, Templates};
 pub use self::translation::Translation;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::{Inbound, bad_request, delivery_id, event, parse_key};
 use crate::json::{parse_any, text};
-use crate::{Translation, Translator, cloudwatch, signature};
+use crate::{Translation, Translator, as_grafana_oncall, cloudwatch, signature};
 
 pub(super) const VIA: &str = "webhook";
 
@@ -28,7 +28,7 @@ pub(super) async fn receive(
     request: Request,
 ) -> Response {
     let origin = Origin { via: VIA, key: parse_key(&key) };
-    match accept(&inbound, origin, request).await {
+    match accept(&inbound, origin, None, request).await {
         Ok(message) => {
             (StatusCode::ACCEPTED, Json(json!({"status": "success", "message": message}))).into_response()
         }
@@ -49,9 +49,11 @@ pub(super) async fn wrong_method(
     inbound.refuse(Origin { via: VIA, key: parse_key(&key) }, reason).await
 }
 
+/// `oncall_type` is the type in a path of Grafana OnCall.
 pub(super) async fn accept(
     inbound: &Inbound,
     origin: Origin,
+    oncall_type: Option<&str>,
     request: Request,
 ) -> Result<String, RejectReason> {
     let (head, body) = request.into_parts();
@@ -71,7 +73,9 @@ pub(super) async fn accept(
     let is_long =
         bytes.len() > if translator.templates.is_some() { SHORT_WITH_TEMPLATES_BYTES } else { SHORT_BYTES };
     let (reader, sent_as) = (Arc::clone(&translator), delivery_id(&head.headers));
-    let read = move || read(&reader, (key, kind), sent_as, &bytes, charset.as_deref());
+    let oncall_type = oncall_type.map(str::to_owned);
+    let read =
+        move || read(&reader, (key, kind), oncall_type.as_deref(), sent_as, &bytes, charset.as_deref());
     let all = match inbound.compute(integration.id, is_long, read).await? {
         Read::Translated(_) if kind == IntegrationKind::Cloudwatch => {
             return Err(bad_request("this is no signed message of SNS: switch off raw message delivery"));
@@ -106,6 +110,7 @@ enum Read {
 fn read(
     translator: &Translator,
     (key, kind): (RoutingKey, IntegrationKind),
+    oncall_type: Option<&str>,
     sent_as: Option<String>,
     bytes: &[u8],
     charset: Option<&str>,
@@ -119,10 +124,13 @@ fn read(
         body.as_object_mut().into_iter().for_each(|fields| fields.retain(|_, it| it.is_string()));
         return Read::Sns(body);
     }
-    Read::Translated(if body["event_action"].is_string() && translator.templates.is_none() {
-        vec![event(key, sent_as, without_keys(body), None)]
-    } else {
-        encode(key, sent_as, translator.webhook(kind, &body))
+    let is_plain = translator.templates.is_none();
+    Read::Translated(match oncall_type.filter(|_| is_plain).and_then(|kind| as_grafana_oncall(kind, &body)) {
+        Some(translation) => encode(key, sent_as, translation),
+        None if is_plain && body["event_action"].is_string() => {
+            vec![event(key, sent_as, without_keys(body), None)]
+        }
+        None => encode(key, sent_as, translator.webhook(kind, &body)),
     })
 }
 
