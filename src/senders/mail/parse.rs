@@ -43,7 +43,7 @@ impl Mail {
         let Some((repaired, head_bytes)) = head::repaired(raw) else { return all_text() };
         // Devices write their own encoding into the head, too.
         let head = encoding::decode(&repaired[..head_bytes], None).text;
-        let head = MessageParser::default().parse_headers(head.as_bytes());
+        let head = head_parser().parse_headers(head.as_bytes());
         let Some(head) = head.filter(|head| !head.parts.is_empty()) else { return all_text() };
         let Content { text, attachments, attached_mails } = content(&repaired);
         let delivered = ["X-Original-To", "Envelope-To", "Delivered-To"].map(|name| header(&head, name));
@@ -82,6 +82,12 @@ impl Mail {
             self.subject = attached.subject;
         }
     }
+}
+
+/// It leaves dates as text: after a short zone such as `UT`, the library would swallow the next header.
+fn head_parser() -> MessageParser {
+    let parser = MessageParser::new().with_mime_headers().with_address_headers().with_message_ids();
+    parser.header_text(HeaderName::Subject)
 }
 
 /// Joins those that are not empty.
@@ -153,8 +159,7 @@ fn attachment(part: &MessagePart<'_>) -> String {
 
 /// Without its transfer encoding.
 fn body<'r>(raw: &'r [u8], part: &MessagePart<'_>) -> Option<Cow<'r, [u8]>> {
-    let head = MessageParser::default()
-        .parse_headers(raw.get(part.offset_header as usize..part.offset_body as usize)?);
+    let head = head_parser().parse_headers(raw.get(part.offset_header as usize..part.offset_body as usize)?);
     let transfer =
         head.as_ref().and_then(|it| it.parts.first()?.content_transfer_encoding()).unwrap_or_default();
     let body = raw.get(part.offset_body as usize..part.offset_end as usize)?;

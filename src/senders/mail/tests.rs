@@ -77,6 +77,8 @@ fn line_ends_and_folds_lose_nothing() {
         ("Subject: disk\nfull\nTo: a@b\n\n91 %", "disk full", "91 %"),
         ("Subject: disk full\n \nHost: db-1\n\n91 %", "disk full", "Host: db-1\n\n91 %"),
         ("Subject: disk full\n91 % used\nDate: today\n", "disk full", "91 % used\nDate: today"),
+        ("Date: 5 Jan 2026 03:00:00 UT\r\nSubject: disk full\r\n\r\n91 %", "disk full", "91 %"),
+        ("Date: 5 Jan 2026 03:00:00 Z\r\nSubject: disk full\r\n\r\n91 %", "disk full", "91 %"),
         ("Subject: disk full\nsince 03:00\n\n91 %", "disk full", "since 03:00\n\n91 %"),
         ("Subject: disk full\nContent-Transfer-Encoding: base64\n\nYQ1i", "disk full", "a\nb"),
     ] {
