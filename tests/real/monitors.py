@@ -7,12 +7,13 @@ from pathlib import Path
 
 from rig import CLIENTS, URL, Rig, until
 
+# With `using tls`, Monit chooses STARTTLS on this port, but TLS from the first byte on 2525.
 MONIT = """
 set idfile {home}/{name}.id
 set statefile {home}/{name}.state
 set pidfile {home}/{name}.pid
 set daemon 1
-set mailserver 127.0.0.1 port 2525 username "monit" password "anything" {tls}
+set mailserver 127.0.0.1 port 587 username "monit" password "anything" {tls}
 set alert shop@pd.test but not on {{ instance }}
 check file {name} with path {home}/{name}.ok
 """
@@ -84,7 +85,7 @@ def monit(rig: Rig) -> None:
 
     def by_smtplib(mechanism: str, at_once: bool) -> None:
         subject = f"by {mechanism}, {at_once}"
-        with smtplib.SMTP("127.0.0.1", 2525, "localhost", timeout=30) as client:
+        with smtplib.SMTP("127.0.0.1", 587, "localhost", timeout=30) as client:
             client.ehlo()
             client.user, client.password = "script", "anything"
             client.auth(mechanism, getattr(client, f"auth_{mechanism}"), initial_response_ok=at_once)
@@ -96,7 +97,7 @@ def monit(rig: Rig) -> None:
 
     def with_implicit_tls() -> None:
         try:
-            smtplib.SMTP_SSL("127.0.0.1", 2525, "localhost", timeout=30)
+            smtplib.SMTP_SSL("127.0.0.1", 587, "localhost", timeout=30)
         except OSError:
             shown(rig, "it began with TLS")
         else:

@@ -19,7 +19,7 @@ html_origin = "https://example.pagerduty.com"
 tls = {{ cert = "cert.pem", key = "key.pem" }}
 deliver.webhook.allow = ["127.0.0.0/8"]
 deliver.ntfy.allow = ["127.0.0.0/8"]
-smtp = {{ listen = "127.0.0.1:2525" }}
+smtp = {{ listen = "127.0.0.1:587" }}
 deliver.email = {{ relays = ["smtp://127.0.0.1:25"], from = "pd@pd.test", reply_to = "reply@pd.test" }}
 """
 

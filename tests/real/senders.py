@@ -26,7 +26,7 @@ alias_maps =
 smtp_dns_support_level = disabled
 smtp_host_lookup = native
 smtp_tls_security_level = encrypt
-relayhost = [127.0.0.1]:2525
+relayhost = [127.0.0.1]:587
 virtual_mailbox_domains = example.org
 virtual_mailbox_base = {home}/mail
 virtual_mailbox_maps = static:inbox/
@@ -69,7 +69,7 @@ def postfix(rig):
     reply = {"to": until(page), "options": "--body $'ack\\n\\n> resolve'"}
     step("a reply to the page acknowledges", "Re: disk on db-1", "disk on db-1", "acknowledged", **reply)
     step("resolves", "OK: disk on db-1", "disk on db-1", "resolved")
-    step("swaks itself, with STARTTLS", "PROBLEM: fan on db-2", "fan on db-2", "triggered", options="--tls", port=2525)
+    step("swaks itself, with STARTTLS", "PROBLEM: fan on db-2", "fan on db-2", "triggered", options="--tls", port=587)
     step("an encoded subject", "=?iso-8859-1?q?K=FChlung?=", "Kühlung", "triggered")
     rig.call("no relaying", lambda: (swaks("spam", to="ann@example.com"), until(lambda: logged("status=bounced.* 550 "))))
 
