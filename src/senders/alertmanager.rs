@@ -75,7 +75,7 @@ fn no_alarm(alert: &Value) -> Option<&'static str> {
 }
 
 /// `None` also for Go's zero, the year 1.
-fn time(given: &Value) -> Option<Timestamp> {
+pub(super) fn time(given: &Value) -> Option<Timestamp> {
     Timestamp::parse(given.as_str()?).filter(|at| *at > Timestamp::EPOCH)
 }
 

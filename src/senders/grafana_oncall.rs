@@ -1,6 +1,7 @@
 //! Bodies for Grafana OnCall, grouped and resolved as by the default templates of its types of integrations.
 
 use pd_domain::event::EventAction;
+use pd_domain::sender_order::SenderOrder;
 use serde_json::{Map, Value, json};
 
 use super::json::{first_text, links, text};
@@ -64,7 +65,12 @@ fn group(body: &Value) -> Option<NewEvent> {
     let key = Some(text(&body["groupKey"])).filter(|key| !key.is_empty())?;
     let alerts = body["alerts"].as_array()?;
     let with_status = |status: &'static str| alerts.iter().filter(move |alert| alert["status"] == status);
-    let mut group = event("Alertmanager", body, body["status"] == "resolved", key);
+    let is_over = body["status"] == "resolved";
+    // The group is as new as the alert in it that began last.
+    let latest = |name: &str| alerts.iter().filter_map(|alert| alertmanager::time(&alert[name])).max();
+    let order = latest("startsAt")
+        .map(|start| SenderOrder::Period { start, end: latest("endsAt").filter(|_| is_over) });
+    let mut group = event("Alertmanager", body, is_over, key).ordered(order).updating_title();
     for (name, status) in [("numFiring", "firing"), ("numResolved", "resolved")] {
         group.details.entry(name).or_insert(with_status(status).count().into());
     }
@@ -166,5 +172,19 @@ mod tests {
         );
         assert_eq!(as_grafana_oncall("alertmanager", &json!({"message": "no group"})), None);
         assert_eq!(as_grafana_oncall("amazon_sns", &body), None);
+    }
+
+    #[test]
+    fn a_group_is_ordered_by_its_latest_alert() {
+        let mut body = group_of(&[("firing", "db-1"), ("firing", "db-2")]);
+        (body["alerts"][0]["startsAt"], body["alerts"][1]["startsAt"]) =
+            ("2026-01-05T08:00:00Z".into(), "2026-01-05T07:00:00Z".into());
+        let order = alertmanager::time(&body["alerts"][0]["startsAt"])
+            .map(|start| SenderOrder::Period { start, end: None });
+        assert_eq!(
+            as_grafana_oncall("alertmanager", &body).unwrap_or_default().events[0].directions.order,
+            order
+        );
+        assert!(order.is_some());
     }
 }
