@@ -12,7 +12,6 @@ use pd_wire::configuration::{
 use super::layers::{DAY, Part, length};
 use crate::field::Field;
 use crate::proof::PROVED_FOR;
-pub(crate) use crate::routes::Route;
 use crate::routing::PastAlert;
 use crate::{ImportedOverride, Shift, SourceSchedule, TranslatedAccount};
 

@@ -28,13 +28,8 @@ pub(crate) enum Before {
 }
 
 impl Builder {
-    /// [`Self::service_after`] for routes that nothing comes before.
-    pub(crate) fn service(&mut self, name: &str, default: Option<Service>, routes: Vec<Route>) -> usize {
-        self.service_after(Before::Understood, name, default, routes)
-    }
-
     /// Adds a service with its routes, of which the first that fits wins. Returns its index.
-    pub(crate) fn service_after(
+    pub(crate) fn service(
         &mut self,
         mut before: Before,
         name: &str,

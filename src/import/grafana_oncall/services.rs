@@ -70,7 +70,7 @@ pub(super) fn service(
     let is_routed = !routes.is_empty() || default.is_none();
     let before = if it.is_understood() { Before::Understood } else { Before::Unsure };
     let earlier_rules = out.file.event_rules.as_ref().map_or(0, Vec::len);
-    let index = out.service_after(before, title, default, routes);
+    let index = out.service(before, title, default, routes);
     // Each route has groups of its own, so an alert that gets worse pages by the route that it fits then.
     for (number, rule) in (1..).zip(out.file.event_rules.iter_mut().flatten().skip(earlier_rules)) {
         rule.set.insert("dedup_key".to_owned(), format!("{number}/{{{{ dedup_key }}}}"));

@@ -124,12 +124,8 @@ impl Flow {
         }
         all.extend(closing_routes("default", &Test::ALWAYS, &mut default, &closings));
         let first = out.file.services.as_ref().map_or(0, Vec::len);
-        let index = out.service_after(
-            if is_sure { Before::Understood } else { Before::Unsure },
-            &self.name,
-            default,
-            all,
-        );
+        let index =
+            out.service(if is_sure { Before::Understood } else { Before::Unsure }, &self.name, default, all);
         for service in (first..=index).filter(|_| !rules.is_empty()) {
             out.service_at(service).event_rules.get_or_insert_default().extend_from_slice(&rules);
         }

@@ -1,4 +1,5 @@
 //! The proxy of the configuration and of the environment. The proxy passes nothing on, and every URL is on loopback.
+#![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::sync::Arc;
 
