@@ -209,8 +209,12 @@ fn with_names_cut(table: &Table, columns: &[&FilledColumn<'_>]) -> Vec<u16> {
     // Each column has a space on both sides, but the first on one only.
     let needed = widths.iter().fold(0_u16, |sum, width| sum.saturating_add(*width).saturating_add(2));
     let mut excess = needed.saturating_sub(1).saturating_sub(room);
-    for (width, _) in widths.iter_mut().zip(columns).filter(|(_, column)| column.fit == Fit::ShrinksFirst) {
-        let cut = excess.min(width.saturating_sub(room / NAME_SHARE));
+    for (width, column) in
+        widths.iter_mut().zip(columns).filter(|(_, column)| column.fit == Fit::ShrinksFirst)
+    {
+        // A heading that wraps would take the lines of the last rows.
+        let width_min = (room / NAME_SHARE).max(u16::try_from(column.title.len()).unwrap_or(u16::MAX));
+        let cut = excess.min(width.saturating_sub(width_min));
         (*width, excess) = (*width - cut, excess - cut);
     }
     widths
