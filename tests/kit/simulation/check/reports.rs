@@ -103,7 +103,12 @@ impl ReportChecks {
                 || open.any(|(_, it)| it.first_tried.is_some() || it.due <= self.notify_now)
         };
         let is_dead_end = |level: &Level| {
-            level.has_report && level.changed_in < incidents_read && !level.pages.iter().any(may_reach)
+            // A report on a message of an earlier level says nothing of this one's pages, which may not be due yet.
+            let mut receipts = level.pages.iter().flat_map(|id| &self.pages[id].receipts);
+            level.has_report
+                && receipts.any(|receipt| self.reported.contains(receipt))
+                && level.changed_in < incidents_read
+                && !level.pages.iter().any(may_reach)
         };
         let dead_ends = self.levels.iter().filter(|(_, level)| is_dead_end(level));
         dead_ends
