@@ -51,7 +51,7 @@ pub(super) fn group(
     }
     let times = |name: &'static str| alerts.iter().filter_map(move |it| time(&it[name]));
     let end = times("endsAt").max().filter(|_| is_over);
-    let order = times("startsAt").min().map(|start| SenderOrder::Period { start, end });
+    let order = period(times("startsAt").min(), end);
     translation.group = Some(Group { key: text(&body["groupKey"]), is_over, order });
     Some(translation)
 }
@@ -77,6 +77,11 @@ fn no_alarm(alert: &Value) -> Option<&'static str> {
 /// `None` also for Go's zero, the year 1.
 pub(super) fn time(given: &Value) -> Option<Timestamp> {
     Timestamp::parse(given.as_str()?).filter(|at| *at > Timestamp::EPOCH)
+}
+
+/// Scripts end an alert by posting it with any past end and no start. Alertmanager then takes the end for the start.
+pub(super) fn period(start: Option<Timestamp>, end: Option<Timestamp>) -> Option<SenderOrder> {
+    Some(SenderOrder::Period { start: start?, end }).filter(|_| start != end)
 }
 
 fn alert(alert: &Value, client: &'static str) -> NewEvent {
@@ -106,7 +111,7 @@ fn alert(alert: &Value, client: &'static str) -> NewEvent {
         ]),
         ..NewEvent::of_state(client, is_over, key)
     }
-    .ordered(time(&alert["startsAt"]).map(|start| SenderOrder::Period { start, end }))
+    .ordered(period(time(&alert["startsAt"]), end))
 }
 
 /// A text message has little more than the title, so it names what is affected.

@@ -1,7 +1,6 @@
 //! Bodies for Grafana OnCall, grouped and resolved as by the default templates of its types of integrations.
 
 use pd_domain::event::EventAction;
-use pd_domain::sender_order::SenderOrder;
 use serde_json::{Map, Value, json};
 
 use super::json::{first_text, links, text};
@@ -68,8 +67,7 @@ fn group(body: &Value) -> Option<NewEvent> {
     let is_over = body["status"] == "resolved";
     // The group is as new as the alert in it that began last.
     let latest = |name: &str| alerts.iter().filter_map(|alert| alertmanager::time(&alert[name])).max();
-    let order = latest("startsAt")
-        .map(|start| SenderOrder::Period { start, end: latest("endsAt").filter(|_| is_over) });
+    let order = alertmanager::period(latest("startsAt"), latest("endsAt").filter(|_| is_over));
     let mut group = event("Alertmanager", body, is_over, key).ordered(order).updating_title();
     for (name, status) in [("numFiring", "firing"), ("numResolved", "resolved")] {
         group.details.entry(name).or_insert(with_status(status).count().into());
@@ -99,6 +97,8 @@ fn old_grafana(body: &Value) -> NewEvent {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
+
+    use pd_domain::sender_order::SenderOrder;
 
     use super::*;
 

@@ -96,6 +96,7 @@ fn each_sender_gives_its_order() {
         ("alertmanager", &[][..], Some(Period { start, end: None })),
         ("alertmanager", &ended[..1], Some(Period { start, end: None })),
         ("alertmanager", &ended, Some(Period { start, end: Some(time("2026-01-05T08:00:00Z")) })),
+        ("alertmanager", &[ended[0], ("0001-01-01T00:00:00", "2026-01-05T07:00:00.123")], None),
         ("grafana", &[], Some(Period { start: seven, end: None })),
         ("cloudwatch", &[], Some(Changed(seven))),
         ("eventbridge", &[], Some(Changed(seven))),

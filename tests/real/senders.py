@@ -111,7 +111,7 @@ def alertmanager(rig):
         if statuses:
             rig.expect(f"by-{name}", *statuses)
 
-    over = "--start 2020-01-01T00:00:00Z --end 2020-01-01T00:00:01Z"
+    over = "--end 2020-01-01T00:00:01Z"
     for name in names:
         rig.call(f"{name}: fires", lambda: alert(name, "db-1", "triggered"))
         rig.call(f"{name}: resolves", lambda: alert(name, "db-1", "resolved", end=over))
@@ -125,6 +125,13 @@ def alertmanager(rig):
         rig.call(f"{name}: tries again after the store was down", lambda: rig.expect(f"by-{name}", "resolved", "triggered"))
     rig.call("a group becomes alerts", lambda: alert("pd", "db-3", "resolved", "triggered", "triggered"))
     rig.call("they end one by one", lambda: alert("pd", "db-2", "resolved", "resolved", "triggered", end=over))
+
+    def late():
+        alert("pd", "db-3", end=f"--start 2020-01-01T00:00:00Z {over}")
+        until(lambda: rig.sh("pd integration watch --since 1h --once | grep outdated"))
+        rig.expect("by-pd", "resolved", "resolved", "triggered")
+
+    rig.call("the end of an earlier period changes nothing", late)
 
     def forwarded(count):
         assert len(rig.json("amtool --alertmanager.url http://127.0.0.1:9093 alert query dedup_key=moving")) == count
