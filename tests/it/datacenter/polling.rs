@@ -7,7 +7,7 @@ use pd_kit::cluster::{DATACENTERS, alone};
 use pd_kit::datacenter::installation::status;
 use pd_kit::datacenter::{Installation, configuration};
 use pd_kit::doubles::twilio::{Server, TOKEN};
-use pd_kit::rig::{Rig, poll};
+use pd_kit::rig::{Rig, event, poll};
 use serde_json::{Value, json};
 
 use crate::deliver::twilio::{ANN, entries, incident, open_and_page, user};
@@ -39,6 +39,8 @@ fn another_server_reads_the_answers_after_a_kill_and_a_name_is_not_shared_unnoti
     let owners: Vec<_> = (0..3).filter(|at| has_polled(&installation.servers[*at])).collect();
     let [owner] = owners[..] else { panic!("{}", installation.said()) };
 
+    let without_alert = event(&installation.servers[0].context().routing_key, "resolve", "never triggered");
+    assert_eq!(installation.servers[owner].post_event(&without_alert).status, 202);
     installation.servers[owner].kill9();
     let polls_before = twilio.polls().len();
     twilio.receive(ANN, "ack, on it");
@@ -62,6 +64,11 @@ fn another_server_reads_the_answers_after_a_kill_and_a_name_is_not_shared_unnoti
     let is_note = |entry: &&Value| entry["summary"].as_str().is_some_and(|text| text.starts_with("Note by"));
     assert_eq!(entries(rig, number, "annotate").iter().filter(is_note).count(), 2);
     assert_eq!(entries(rig, number, "acknowledge").len(), 1);
+
+    rig.wait_until("what the killed server had accepted is listed here", TIMEOUT, || {
+        let said = rig.pd(&["integration", "watch", "--since", "1h", "--once"]).stdout;
+        String::from_utf8_lossy(&said).contains("never triggered\tno open alert")
+    });
 
     let hint = "2 processes run as the node";
     for rig in [owner, other].map(|at| &installation.servers[at]) {
