@@ -39,8 +39,8 @@ use crate::calendars::feeds;
 use crate::configuration::{audit, tokens};
 use crate::incidents::{explanation, incident_page, message_preview, undo};
 use crate::on_call::{
-    check, contact_card, contact_checks, contact_methods, notification_rules, oncalls, overrides, policies,
-    reports, schedules, team_channels, teams, users,
+    check, contact_card, contact_checks, contact_methods, last_resort, notification_rules, oncalls,
+    overrides, policies, reports, schedules, team_channels, teams, users,
 };
 pub use crate::rest::auth::sha256_hex;
 use crate::rest::auth::{self, RateLimit};
@@ -114,6 +114,7 @@ fn routes_with_token() -> Routes {
         incident_page::routes(),
         incidents::routes(),
         integrations::routes(),
+        last_resort::routes(),
         mail_relays::routes(),
         maintenance_windows::routes(),
         message_preview::routes(),

@@ -411,6 +411,10 @@ pub enum Operation {
         provider: Arc<str>,
         change: PollChange,
     },
+    /// Choose who is paged when an escalation reaches nobody else. From format 6 on.
+    ChooseLastResort {
+        user: UserId,
+    },
 }
 
 impl Operation {

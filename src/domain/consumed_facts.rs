@@ -122,6 +122,7 @@ impl incidents::fact::FactName {
             | Self::PollChanged
             | Self::OrderMarked
             | Self::EventsUnapplied
+            | Self::LastResortChosen
             | Self::AnswerReceived => false,
         }
     }

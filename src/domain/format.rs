@@ -11,7 +11,7 @@
 /// more channels, answers to messages name the contact method, reports of providers are followed, and
 /// users and team channels are told of changes of status and of shifts. 5: settings of integrations, change events,
 /// events with directions, and all that [`MOVING_IN`] names. 6: all that [`CONVERSATIONS`],
-/// [`SENDER_ORDER`] and [`NAMED_TEAMS`] name.
+/// [`SENDER_ORDER`], [`NAMED_TEAMS`] and [`PRODUCTION`] name.
 pub const NEWEST: u16 = 6;
 
 /// The first format in which the state has the messages to users, their answers, the positions of polling, and facts say
@@ -24,6 +24,9 @@ pub const SENDER_ORDER: u16 = 6;
 
 /// The first format in which an event's directions can name services.
 pub const NAMED_TEAMS: u16 = 6;
+
+/// The first format in which the last resort can be chosen, routing keys can be replaced, and processes record their activity.
+pub const PRODUCTION: u16 = 6;
 
 /// The first format in which links can be revoked.
 pub(crate) const LINKS_FORMAT: u16 = 3;

@@ -103,6 +103,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
             "6/consent-incidents.jsonl",
             "6/answers-incidents.jsonl",
             "6/order-incidents.jsonl",
+            "6/production-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );
@@ -203,6 +204,7 @@ fn commands_are_read() {
         "5/moving-in-commands.jsonl",
         "6/consent-commands.jsonl",
         "6/answers-commands.jsonl",
+        "6/production-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))

@@ -10,7 +10,7 @@ use pd_wire::rest::analysis as wire;
 use pd_wire::rest::reference::Reference;
 
 use super::schedules::check_cost;
-use super::{addresses, analysis_text};
+use super::{addresses, analysis_text, last_resort};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::reply;
@@ -43,7 +43,8 @@ async fn check(cx: RequestContext) -> Reply {
     }
     let found = prove(state, &rendered, &cx.deps().settings.channels);
     let view = cx.view()?;
-    let unusable = addresses::unusable(&view, &cx.deps().settings.channels);
+    let mut unusable = addresses::unusable(&view, &cx.deps().settings.channels);
+    unusable.extend(last_resort::only_on_console(&view));
     let count = found.len() + unusable.len();
     let problems = found.iter().filter(|finding| finding.is_problem()).count()
         + unusable.iter().filter(|finding| finding.severity == PROBLEM).count();

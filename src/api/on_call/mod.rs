@@ -6,6 +6,7 @@ pub(crate) mod check;
 pub(crate) mod contact_card;
 pub(crate) mod contact_checks;
 pub(crate) mod contact_methods;
+pub(crate) mod last_resort;
 pub(crate) mod notification_rules;
 pub(crate) mod oncalls;
 pub(crate) mod overrides;

@@ -2,6 +2,7 @@
 
 pub(crate) mod contact;
 pub(crate) mod create;
+pub(crate) mod last_resort;
 mod reach;
 
 use pd_base::kind::Kind;
@@ -56,6 +57,7 @@ enum Command {
     Test(contact::Test),
     Verify(contact::Verify),
     Card(contact::Card),
+    LastResort(last_resort::Args),
 }
 
 const COLUMNS: [Column<User>; 7] = [
@@ -84,6 +86,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Test(args) => contact::test(session, args).await,
         Command::Verify(args) => contact::verify(session, args).await,
         Command::Card(args) => contact::card(session, args).await,
+        Command::LastResort(args) => last_resort::run(session, args).await,
     }
 }
 

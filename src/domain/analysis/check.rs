@@ -396,7 +396,7 @@ impl Checker<'_> {
         for rule in targets {
             on_call.extend(self.shifts.users(&rule.targets));
         }
-        let last_resort = self.state.account.as_ref().map(|account| account.fallback_user);
+        let last_resort = self.state.last_resort();
         if !last_resort.and_then(|user| self.reaches.get(&user)).is_some_and(Reachability::is_reachable) {
             self.always(FindingKind::LastResortUnreachable { user: last_resort });
         }

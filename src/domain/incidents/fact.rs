@@ -712,6 +712,10 @@ pub enum Fact {
     OrderMarked(Arc<Mark>),
     /// From format 6 on.
     EventsUnapplied(Vec<Arc<Unapplied>>),
+    /// From format 6 on.
+    LastResortChosen {
+        user: UserId,
+    },
 }
 
 /// See [`Fact::IncidentOpened`].

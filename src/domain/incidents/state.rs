@@ -246,6 +246,11 @@ impl State {
         self.account.as_ref().map_or(0, |account| account.epoch)
     }
 
+    /// Who is paged when an escalation reaches nobody else; `None` until the installation is set up.
+    pub fn last_resort(&self) -> Option<UserId> {
+        self.account.as_ref().map(|account| account.fallback_user)
+    }
+
     /// The incidents that are assigned to a user and that nobody has acknowledged, in order.
     pub fn waiting_for(&self, user: UserId) -> impl Iterator<Item = IncidentNumber> {
         let all = self.waiting.range((user, IncidentNumber::new(1))..);

@@ -84,12 +84,12 @@ impl Addressee {
         let is_team = matches!(recipient, Recipient::TeamChannel(_));
         let own = (!is_team).then(|| Ok((Arc::from(SUBSCRIPTION_HEADER), id.to_string())));
         let header = |(name, value): &(Arc<str>, Sealed)| Ok((Arc::clone(name), keyring.open(key, value)?));
-        // A team channel has the time zone of whoever set the installation up.
-        let founder = state.account.as_ref().and_then(|account| state.users.get(&account.fallback_user));
+        // A team channel has the time zone of the last resort, who is at first whoever set the installation up.
+        let last_resort = state.last_resort().and_then(|user| state.users.get(&user));
         Ok(Some(Self {
             recipient,
             name: subscriber.name().into(),
-            zone: founder
+            zone: last_resort
                 .filter(|_| is_team)
                 .map_or_else(Zone::utc, |user| Zone::named_or_utc(&user.time_zone)),
             address: keyring.open(key, address)?,

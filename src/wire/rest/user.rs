@@ -71,3 +71,18 @@ pub struct UserUpdate {
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub description: Option<Option<String>>,
 }
+
+/// An addition of `pd`: who is paged when an escalation reaches nobody else.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LastResort {
+    pub user: Reference,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct LastResortUpdate {
+    pub user: super::reference::ReferenceInput,
+}
+
+named! { LastResort: "last_resort", "last_resorts"; }
+named! { LastResortUpdate: "last_resort", "last_resorts"; }

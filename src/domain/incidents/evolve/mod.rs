@@ -46,6 +46,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::Founded { id_key, at, fallback_user } => {
             state.account.get_or_insert(Account { id_key, founded_at: at, fallback_user, epoch: 0 });
         }
+        Fact::LastResortChosen { user } => state.account.iter_mut().for_each(|it| it.fallback_user = user),
         Fact::EpochStarted { epoch, at: _ } => {
             if let Some(account) = &mut state.account {
                 (account.epoch, state.pages_total) = (epoch, 0);

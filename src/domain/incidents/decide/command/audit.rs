@@ -24,6 +24,7 @@ enum Subject {
     Object(Kind, ObjectId),
     Rules(RuleScope),
     Links,
+    LastResort,
 }
 
 /// Records what the command changed since the savepoint, except for the bootstrap.
@@ -54,6 +55,7 @@ fn changed_subjects(old: &State, new: &State) -> Vec<Subject> {
         DiffItem::Remove(scope, _) => Subject::Rules(*scope),
     }));
     changed.extend((old.links_revoked_at != new.links_revoked_at).then_some(Subject::Links));
+    changed.extend((old.last_resort() != new.last_resort()).then_some(Subject::LastResort));
     changed
 }
 
@@ -70,6 +72,7 @@ impl Subject {
             Self::Rules(RuleScope::Global) => (Kind::EventRule.names().plural, None),
             Self::Rules(RuleScope::Service(id)) => (Kind::EventRule.names().plural, Some(id.object_id())),
             Self::Links => ("page_links", None),
+            Self::LastResort => ("last_resort", None),
         }
     }
 
@@ -80,6 +83,7 @@ impl Subject {
             Self::Rules(RuleScope::Global) => Some("global".into()),
             Self::Rules(RuleScope::Service(id)) => name(Kind::Service, id.object_id()),
             Self::Links => Some("links to incidents' pages".into()),
+            Self::LastResort => Some("the last resort".into()),
         }
     }
 
@@ -94,6 +98,7 @@ impl Subject {
                 let at = Some(state.links_revoked_at).filter(|at| *at != Timestamp::EPOCH);
                 Some(serde_json::json!({ "revoked_at": at.map(Timestamp::to_iso) }))
             }
+            Self::LastResort => Some(serde_json::json!({ "user": state.last_resort() })),
         }
     }
 }

@@ -178,6 +178,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         }
         Operation::UpdateUser { id, change } => user::update(draft, *id, change),
         Operation::DeleteUser { id } => user::delete(draft, *id),
+        Operation::ChooseLastResort { user } => user::choose_last_resort(draft, *user),
         Operation::CreateContactMethod { user, method } => {
             contact_method::with_code(draft, actor, *user, |draft| user::create_method(draft, *user, method))
         }

@@ -116,6 +116,15 @@ fn check_fields(draft: &Draft, id: Option<UserId>, change: &UserChange) -> Resul
     errors.into_invalid()
 }
 
+pub(super) fn choose_last_resort(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
+    check::format(draft, crate::format::PRODUCTION)?;
+    check::find::<User>(draft, user)?;
+    if draft.state.last_resort() != Some(user) {
+        draft.emit(Fact::LastResortChosen { user });
+    }
+    Ok(CommandOutput::Changed)
+}
+
 /// Also revokes the user's tokens and feeds.
 pub(super) fn delete(draft: &mut Draft, id: UserId) -> Result<CommandOutput, Rejection> {
     let user = check::find::<User>(draft, id)?;
@@ -143,7 +152,8 @@ pub(super) fn delete(draft: &mut Draft, id: UserId) -> Result<CommandOutput, Rej
     }
     if draft.state.account.as_ref().is_some_and(|account| account.fallback_user == id) {
         let name = &user.name;
-        errors.add(format!("user `{name}` cannot be removed as it is the fallback user of every escalation"));
+        errors.add(format!("user `{name}` cannot be removed as it is the fallback user of every escalation: choose another with \
+             `pd user last-resort USER`"));
     }
     errors.into_in_use()?;
     for id in draft.state.tokens.referrers(id).map(|token| token.id).collect::<Vec<_>>() {

@@ -1,0 +1,66 @@
+//! `/last_resort`: who is paged when an escalation reaches nobody else. An addition of `pd`.
+
+use pd_domain::access::Access::{Administer, Observe};
+use pd_domain::channel::Channel;
+use pd_domain::command::Operation;
+use pd_domain::format::PRODUCTION;
+use pd_wire::rest::analysis::Finding;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::user::{LastResort, LastResortUpdate};
+
+use super::check::WARNING;
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::fields::id_of;
+use crate::rest::reply;
+use crate::routes::Routes;
+use crate::view::View;
+
+pub(crate) fn routes() -> Routes {
+    Routes::default().get("/last_resort", Observe, show).put("/last_resort", Administer, choose)
+}
+
+async fn show(cx: RequestContext) -> Reply {
+    let user = cx.state.last_resort().ok_or_else(Error::unauthenticated)?;
+    reply::one(LastResort { user: cx.view()?.reference(user) })
+}
+
+async fn choose(mut cx: RequestContext, Body(One(update)): Body<One<LastResortUpdate>>) -> Reply {
+    cx.require_format(PRODUCTION)?;
+    let user = id_of("last_resort.user", &update.user)?;
+    cx.submit(Operation::ChooseLastResort { user }, None).await?;
+    show(cx).await
+}
+
+/// A warning if a team has left the last resort to the user of the first start, who has only the server's console.
+pub(super) fn only_on_console(view: &View<'_>) -> Option<Finding> {
+    let user = view.state.users.get(&view.state.last_resort()?)?;
+    let has_console_only = !user.contact_methods.is_empty()
+        && user.contact_methods.iter().all(|method| method.channel == Channel::Console);
+    if !has_console_only || view.state.users.len() == 1 {
+        return None;
+    }
+    let own_service = view.state.services.values().find(|service| &*service.name == "pd");
+    let pages_user = |policy| view.state.policies.referrers(user.id).any(|it| it.id == policy);
+    let own_incidents = match own_service.is_some_and(|service| pages_user(service.escalation_policy)) {
+        true => {
+            ", and give the service `pd`, which has the server's own incidents, your team's escalation policy"
+        }
+        false => "",
+    };
+    Some(Finding {
+        severity: WARNING.to_owned(),
+        kind: "last_resort_on_console".to_owned(),
+        summary: format!(
+            "the last resort, {}, has only the server's console, which reaches nobody at night: choose another with \
+             `pd user last-resort USER`{own_incidents}",
+            user.name
+        ),
+        subject: Some(view.reference(user.id)),
+        urgencies: vec!["high".to_owned(), "low".to_owned()],
+        always: true,
+        time_zone: "UTC".to_owned(),
+        ..Finding::default()
+    })
+}

@@ -1,0 +1,56 @@
+//! `pd user last-resort`: who is paged when an escalation reaches nobody else.
+
+use http::Method;
+use pd_base::kind::Kind;
+use pd_client::{Client, Request, Typed};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::user::{LastResort, LastResortUpdate};
+use serde_json::json;
+
+use crate::dry_run::DryRun;
+use crate::error::Exit;
+use crate::lookup;
+use crate::output::escape;
+use crate::session::Session;
+
+const PATH: &str = "/last_resort";
+const KIND: &str = "last_resort";
+
+/// Show or choose who is paged when nobody else is reached
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd user last-resort\n  $ pd user last-resort ann")]
+pub(super) struct Args {
+    /// Name, e-mail address or id of the new one
+    #[arg(value_name = "USER")]
+    user: Option<String>,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let last_resort = match &args.user {
+        None => current(&client).await?,
+        Some(name) => {
+            let user = lookup::find(&client, Kind::User, name).await?;
+            let what = format!("make {} the last resort", escape(user.head.name()));
+            if let Some(exit) = args.dry.report(session, KIND, &json!({"user": &user}), &what)? {
+                return Ok(exit);
+            }
+            choose(&client, user.head.id.clone()).await?
+        }
+    };
+    let (said, now) = (format!("the last resort is {}", escape(last_resort.user.name())), session.now());
+    session.out.object(KIND, &last_resort, |_| said, now)?;
+    Ok(Exit::Ok)
+}
+
+pub(crate) async fn current(client: &Client) -> Result<Typed<LastResort>, pd_client::Error> {
+    client.one(&Request::get(PATH)).await
+}
+
+pub(crate) async fn choose(client: &Client, user_id: String) -> Result<Typed<LastResort>, pd_client::Error> {
+    let update = LastResortUpdate { user: ReferenceInput::new(Kind::User, user_id) };
+    client.submit(Method::PUT, PATH, json!(One(update))).await
+}

@@ -1,0 +1,19 @@
+//! From the first start to a page that rings.
+
+use super::{ends, has, run, start};
+
+#[test]
+fn a_team_is_told_to_choose_its_last_resort_and_can() {
+    let rig = start("");
+    assert!(!ends(&rig, 9, "pd check").contains("only the server's console"), "one user alone has no choice");
+    run(&rig, "pd user create 'Lena Vogt <lena@example.org>'");
+    has(&ends(&rig, 9, "pd check"), &["ann, has only the server's console", "give the service `pd`"]);
+    has(&run(&rig, "pd user last-resort lena --dry-run; pd user last-resort"), &["the last resort is ann"]);
+    has(
+        &run(&rig, "pd user last-resort lena; pd audit"),
+        &["the last resort is Lena Vogt", "the last resort"],
+    );
+    assert!(!ends(&rig, 9, "pd check").contains("only the server's console"));
+    let delete = "pd api DELETE /users/$(pd user show lena --jq .id)";
+    has(&ends(&rig, 1, delete), &["pd user last-resort"]);
+}

@@ -1,0 +1,38 @@
+//! A server in production, by the real program: its first minutes, its supervisor, its keys, and what it says of itself.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod first_minutes;
+
+use std::time::Duration;
+
+use pd_kit::rig::Rig;
+use serde_json::json;
+
+/// A generous limit: the machine may be busy with other tests.
+const LIMIT: Duration = Duration::from_secs(90);
+
+/// Starts a server, and waits until its data have the newest format.
+fn start(config: &str) -> Rig {
+    let rig = Rig::start_with(config);
+    rig.apply(&json!({}));
+    rig
+}
+
+/// Runs a script that must end with this code; returns all its output.
+fn ends(rig: &Rig, code: i32, script: &str) -> String {
+    let output = rig.shell(script);
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert_eq!(output.status.code(), Some(code), "{script}\n{said}\n{}", rig.output());
+    said
+}
+
+fn run(rig: &Rig, script: &str) -> String {
+    ends(rig, 0, script)
+}
+
+#[track_caller]
+fn has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "no {part:?} in:\n{text}");
+    }
+}
