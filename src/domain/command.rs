@@ -415,6 +415,14 @@ pub enum Operation {
     ChooseLastResort {
         user: UserId,
     },
+    /// Give an integration a new key. No earlier one works for longer than `overlap`. From format 6 on.
+    ReplaceRoutingKey {
+        service: ServiceId,
+        id: IntegrationId,
+        /// Generated for it.
+        routing_key: RoutingKey,
+        overlap: Duration,
+    },
 }
 
 impl Operation {

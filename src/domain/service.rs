@@ -176,9 +176,31 @@ pub struct Integration {
     /// If it has one, only signed requests are accepted. From format 5 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<SigningSecret>,
+    /// Keys that it had before, oldest first. From format 6 on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_keys: Vec<FormerKey>,
+}
+
+/// A routing key that was replaced. It stays known after its end, for the events that were accepted before.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct FormerKey {
+    pub routing_key: RoutingKey,
+    /// Events with it are refused from this time on.
+    pub until: Timestamp,
 }
 
 impl Integration {
+    /// The present key, and the former ones.
+    pub fn keys(&self) -> impl Iterator<Item = RoutingKey> {
+        std::iter::once(self.routing_key).chain(self.former_keys.iter().map(|former| former.routing_key))
+    }
+
+    /// When this key has ended, if it is a former one whose overlap is over.
+    pub fn key_ended_at(&self, key: RoutingKey, now: Timestamp) -> Option<Timestamp> {
+        let former = self.former_keys.iter().find(|former| former.routing_key == key)?;
+        (former.until <= now).then_some(former.until)
+    }
+
     pub fn sender(&self) -> IntegrationKind {
         IntegrationKind::of_type(&self.kind)
     }

@@ -99,7 +99,8 @@ impl ConfigObject for Service {
         let mut generated: Vec<String> = generated.map(|it| fold_name(&it.name)).collect();
         let mut found = Vec::new();
         for it in &self.integrations {
-            if desired.iter().any(|desired| !desired.drawn && desired.routing_key == it.routing_key) {
+            if desired.iter().any(|desired| !desired.drawn && it.keys().any(|key| key == desired.routing_key))
+            {
                 continue;
             }
             match generated.iter().position(|name| *name == fold_name(&it.name)) {

@@ -1,6 +1,7 @@
 //! `/services/{id}/integrations`
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::Path;
 use pd_base::integration::IntegrationKind;
@@ -14,7 +15,7 @@ use pd_domain::service::{Integration, IntegrationSetup, RoutingKey, Service};
 use pd_senders::instructions::instructions;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::integration as wire;
-use pd_wire::rest::integration::IntegrationUpdate;
+use pd_wire::rest::integration::{IntegrationUpdate, KeyReplacement};
 
 use crate::as_code::checked_setup;
 use crate::rest::body::{Bare, Body};
@@ -31,6 +32,7 @@ pub(crate) fn routes() -> Routes {
         .get("/services/{id}/integrations/{integration_id}", Observe, get)
         .get("/services/{id}/integrations/{integration_id}/instructions", Configure, get_instructions)
         .put("/services/{id}/integrations/{integration_id}", Configure, update)
+        .post("/services/{id}/integrations/{integration_id}/key", Configure, replace_key)
         .delete("/services/{id}/integrations/{integration_id}", Configure, delete)
 }
 
@@ -99,6 +101,24 @@ async fn update(
         setup: setup(&cx, update.settings, &integration.settings, update.secret)?,
     };
     cx.submit(ask, Some(&integration_id)).await?;
+    reply::one(show(&cx, &id, &integration_id)?)
+}
+
+/// An addition of `pd`.
+async fn replace_key(
+    mut cx: RequestContext,
+    Path((id, integration_id)): Path<(String, String)>,
+    Body(One(wanted)): Body<One<KeyReplacement>>,
+) -> Reply {
+    cx.require_format(format::PRODUCTION)?;
+    let (service, integration) = find(&cx, &id, &integration_id)?;
+    let operation = Operation::ReplaceRoutingKey {
+        service: service.id,
+        id: integration.id,
+        routing_key: RoutingKey::from_random(cx.deps().ids.key()),
+        overlap: Duration::from_secs(wanted.overlap_seconds),
+    };
+    cx.submit(operation, Some(&integration_id)).await?;
     reply::one(show(&cx, &id, &integration_id)?)
 }
 

@@ -97,6 +97,11 @@ impl View<'_> {
             integration_key: integration.routing_key.to_string(),
             settings: (*integration.settings).clone(),
             signed: integration.secret.is_some(),
+            former_key_until: integration
+                .former_keys
+                .last()
+                .filter(|former| former.until > self.now)
+                .map(|former| former.until.to_iso()),
         }
     }
 }

@@ -4,6 +4,7 @@ mod trial;
 mod watch;
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use http::Method;
 use pd_base::encoding::shell_quote;
@@ -13,7 +14,7 @@ use pd_base::kind::Kind;
 use pd_client::names::{self, NameMatch};
 use pd_client::{Client, Request, Typed};
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::integration::{Instructions, Integration, IntegrationUpdate};
+use pd_wire::rest::integration::{Instructions, Integration, IntegrationUpdate, KeyReplacement};
 use pd_wire::rest::service::Service;
 use serde_json::json;
 
@@ -24,6 +25,7 @@ use crate::lookup;
 use crate::object::with_field;
 use crate::output::{Cell, Column, column, escape, escape_lines, shrinking, wide};
 use crate::session::Session;
+use crate::time_args;
 
 const KIND: &str = "integration";
 const ADD_EXAMPLES: &str = "\
@@ -32,6 +34,13 @@ Examples:
   $ pd integration add shop email --address shop@pd.example.com
   $ pd integration add shop github --secret-file secret.txt
   $ pd integration add shop webhook --settings azure-monitor.toml";
+
+const ROTATE_EXAMPLES: &str = "\
+Examples:
+  $ pd integration rotate-key shop alertmanager
+
+  If the key has leaked:
+  $ pd integration rotate-key shop alertmanager --overlap none";
 
 /// Connect monitoring and other senders
 #[derive(Debug, clap::Args)]
@@ -60,6 +69,20 @@ enum Command {
         named: Named,
         #[command(flatten)]
         fields: Fields,
+    },
+    /// Replace an integration's key
+    ///
+    /// The old key works for the time of the overlap, so that senders can be changed one by one. Open alerts stay the same
+    /// under both keys.
+    #[command(after_long_help = ROTATE_EXAMPLES)]
+    RotateKey {
+        #[command(flatten)]
+        named: Named,
+        /// How long the old key still works, or `none`
+        #[arg(long, value_name = "DURATION", default_value = "7d", value_parser = overlap)]
+        overlap: Duration,
+        #[command(flatten)]
+        dry: DryRun,
     },
     /// Delete an integration; its key and address stop working
     #[command(after_long_help = "Examples:\n  $ pd integration delete shop zabbix --yes")]
@@ -179,6 +202,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             let client = session.client().await?;
             show(session, &client, find(&client, &named).await?).await
         }
+        Command::RotateKey { named, overlap, dry } => rotate_key(session, &named, overlap, dry).await,
         Command::Delete { named, yes, dry } => delete(session, &named, yes, dry).await,
     }
 }
@@ -277,13 +301,42 @@ async fn show(session: &mut Session, client: &Client, it: Typed<Integration>) ->
             )
         }
     };
+    let overlap =
+        it.former_key_until.as_ref().map(|until| format!("Its former key works until {}.\n", escape(until)));
+    let overlap = overlap.unwrap_or_default();
     let (steps, now) = (escape_lines(&instructions.text), session.now());
     let said = format!(
-        "Integration {}\n\n{steps}\n\n{signing}To see what comes in: pd integration watch",
+        "Integration {}\n\n{steps}\n\n{overlap}{signing}To see what comes in: pd integration watch",
         title(&it)
     );
     session.out.object(KIND, &with_field(&it, "instructions", &instructions.text), |_| said, now)?;
     Ok(Exit::Ok)
+}
+
+fn overlap(typed: &str) -> Result<Duration, String> {
+    match &*typed.trim().to_lowercase() {
+        "none" | "0" | "0s" => Ok(Duration::ZERO),
+        _ => time_args::length(typed),
+    }
+}
+
+async fn rotate_key(
+    session: &mut Session,
+    named: &Named,
+    overlap: Duration,
+    dry: DryRun,
+) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let old = find(&client, named).await?;
+    if let Some(exit) = dry.report(session, KIND, &old, &format!("replace the key of {}", title(&old)))? {
+        return Ok(exit);
+    }
+    let wanted = json!(One(KeyReplacement { overlap_seconds: overlap.as_secs() }));
+    let new = client.submit::<Integration>(Method::POST, &format!("{}/key", path_of(&old)), wanted).await?;
+    if new.former_key_until.is_none() {
+        session.out.note("the old key is refused from now on");
+    }
+    show(session, &client, new).await
 }
 
 async fn delete(session: &mut Session, named: &Named, yes: bool, dry: DryRun) -> anyhow::Result<Exit> {

@@ -222,11 +222,24 @@ impl EventIntake {
         Ok(())
     }
 
+    /// Refuses a key that was replaced, once the overlap is over.
+    pub fn check_not_ended(&self, key: RoutingKey) -> Result<(), RejectReason> {
+        let state = self.deps.state.borrow();
+        let replaced = state.integration_with_key(key).filter(|(_, it)| it.routing_key != key);
+        match replaced.and_then(|(_, it)| it.key_ended_at(key, self.deps.clock.now())) {
+            None => Ok(()),
+            Some(at) => {
+                let error = format!("Invalid routing key: it was replaced, and ended at {}", at.to_iso());
+                Err(RejectReason::invalid(StatusCode::BAD_REQUEST, error))
+            }
+        }
+    }
+
     /// Refuses an unknown routing key.
     async fn check_key(&self, parsed: &ParsedEvent, given: Option<RoutingKey>) -> Result<(), RejectReason> {
         let Some(key) = parsed.routing_key.or(given) else { return Ok(()) };
         match self.latest_without(|state| state.routing_keys.contains_key(&key)).await {
-            None => self.check_unsigned(key),
+            None => self.check_not_ended(key).and_then(|()| self.check_unsigned(key)),
             // A cluster is set up a while after the start, and its first key may be in use by then.
             Some(state) if state.account.is_none() => {
                 Err(IngestError::Store("this installation is not set up yet".into()).into())

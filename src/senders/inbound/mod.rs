@@ -109,6 +109,7 @@ impl Inbound {
             refusal("the key is missing, or does not have 32 letters and digits".to_owned())
         })?;
         let found = self.intake().look_up(|state| Some(state.integration_with_key(key)?.1.clone())).await?;
+        self.intake().check_not_ended(key).map_err(|ended| refusal(ended.text()))?;
         found.ok_or_else(|| refusal(format!("no integration has the key {}…", &key.as_str()[..4])))
     }
 

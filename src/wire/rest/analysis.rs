@@ -37,9 +37,8 @@ pub struct Finding {
     pub severity: String,
     /// `policy_reaches_nobody`, `policy_without_level`, `service_reaches_nobody`, `level_reaches_nobody`,
     /// `schedule_gap`, `overrides_run_out`, `user_unreachable`, `user_without_rule`, `last_resort_unreachable`,
-    /// `last_resort_on_console`,
-    /// `service_without_integration`, `layer_absent`, `address_unusable`, `contact_methods_fail`,
-    /// `contact_method_unverified`, `contact_method_opted_out` or `time_zone_unknown`.
+    /// `last_resort_on_console`, `service_without_integration`, `layer_absent`, `address_unusable`,
+    /// `contact_methods_fail`, `contact_method_unverified`, `contact_method_opted_out` or `time_zone_unknown`.
     #[serde(rename = "type")]
     pub kind: String,
     /// The same in words.

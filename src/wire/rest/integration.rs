@@ -24,7 +24,19 @@ pub struct Integration {
     /// An addition of `pd`: whether it has a secret, and takes only signed requests.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub signed: bool,
+    /// An addition of `pd`: until when a key works that was replaced; absent if none does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former_key_until: Option<String>,
 }
+
+/// An addition of `pd`: the request for a new key.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct KeyReplacement {
+    /// For how long earlier keys still work.
+    pub overlap_seconds: u64,
+}
+
+named! { KeyReplacement: "key_replacement", "key_replacements"; }
 
 named! { Integration: "integration", "integrations"; }
 headed!(Integration);

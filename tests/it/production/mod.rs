@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod first_minutes;
+mod keys;
 
 use std::time::Duration;
 

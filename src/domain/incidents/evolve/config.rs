@@ -75,7 +75,7 @@ pub(super) fn remove_integration(state: &mut State, service: ServiceId, id: Inte
 }
 
 pub(in crate::incidents) fn index_integration(state: &mut State, service: ServiceId, it: &Integration) {
-    state.routing_keys.insert(it.routing_key, (service, it.id));
+    state.routing_keys.extend(it.keys().map(|key| (key, (service, it.id))));
     state.mail_addresses.extend(it.mail_address().map(|address| (address, it.routing_key)));
     if it.sender() == IntegrationKind::Opsgenie {
         state.sharing_keys.insert(it.id);
@@ -83,7 +83,9 @@ pub(in crate::incidents) fn index_integration(state: &mut State, service: Servic
 }
 
 fn unindex_integration(state: &mut State, it: &Integration) {
-    state.routing_keys.remove(&it.routing_key);
+    for key in it.keys() {
+        state.routing_keys.remove(&key);
+    }
     state.sharing_keys.remove(&it.id);
     if let Some(address) = it.mail_address() {
         state.mail_addresses.remove(&address);

@@ -1,6 +1,7 @@
 //! Commands about integrations.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
@@ -10,11 +11,15 @@ use crate::command::{CommandOutput, NewIntegration, Rejection};
 use crate::id::{IntegrationId, ServiceId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
-use crate::service::{Integration, IntegrationSetup, Service};
+use crate::service::{FormerKey, Integration, IntegrationSetup, RoutingKey, Service};
 
 const INTEGRATIONS_MAX: usize = 100;
 /// Maximum size of the settings of all integrations of a service, as JSON: one fact holds the whole service.
 const SETTINGS_BYTES_MAX: usize = 128 << 10;
+const OVERLAP_MAX: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+const FORMER_KEYS_MAX: usize = 10;
+/// A key is forgotten no sooner than this after its end: events that were accepted with it may still wait.
+const FORMER_KEY_KEPT_FOR: Duration = Duration::from_secs(60 * 60);
 
 pub(super) fn create(
     draft: &mut Draft,
@@ -41,6 +46,7 @@ pub(super) fn create(
         created_at: draft.now,
         settings: Arc::default(),
         secret: None,
+        former_keys: Vec::new(),
     };
     save(draft, &service, integration, &new.setup)?;
     Ok(CommandOutput::Object(object))
@@ -56,6 +62,37 @@ pub(super) fn update(
     let service = check::find::<Service>(draft, service)?;
     let old = service.integration(id).ok_or_else(|| check::not_found("integration", id))?;
     save(draft, &service, Integration { name: name.unwrap_or(&old.name).clone(), ..old.clone() }, setup)?;
+    Ok(CommandOutput::Changed)
+}
+
+pub(super) fn replace_key(
+    draft: &mut Draft,
+    service: ServiceId,
+    id: IntegrationId,
+    routing_key: RoutingKey,
+    overlap: Duration,
+) -> Result<CommandOutput, Rejection> {
+    check::format(draft, crate::format::PRODUCTION)?;
+    let service = check::find::<Service>(draft, service)?;
+    let old = service.integration(id).ok_or_else(|| check::not_found("integration", id))?;
+    let until = draft.now.plus(overlap);
+    let mut former_keys = old.former_keys.clone();
+    former_keys.iter_mut().for_each(|former| former.until = former.until.min(until));
+    former_keys.push(FormerKey { routing_key: old.routing_key, until });
+    if former_keys.len() > FORMER_KEYS_MAX && draft.now.since(former_keys[0].until) >= FORMER_KEY_KEPT_FOR {
+        former_keys.remove(0);
+    }
+    let mut errors = Errors::default();
+    errors.unless(overlap <= OVERLAP_MAX, || "overlap: it is at most 90 days".to_owned());
+    errors.unless(!draft.state.routing_keys.contains_key(&routing_key), || {
+        "integration_key is in use already: generate another one".to_owned()
+    });
+    errors.unless(former_keys.len() <= FORMER_KEYS_MAX, || {
+        format!("{FORMER_KEYS_MAX} former keys work or have ended within the last hour: wait, or delete the integration")
+    });
+    errors.into_invalid()?;
+    let integration = Box::new(Integration { routing_key, former_keys, ..old.clone() });
+    draft.emit(Fact::IntegrationSet { service: service.id, integration });
     Ok(CommandOutput::Changed)
 }
 

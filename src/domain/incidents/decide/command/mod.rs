@@ -202,6 +202,9 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::UpdateIntegration { service, id, name, setup } => {
             integration::update(draft, *service, *id, name.as_ref(), setup)
         }
+        Operation::ReplaceRoutingKey { service, id, routing_key, overlap } => {
+            integration::replace_key(draft, *service, *id, *routing_key, *overlap)
+        }
         Operation::DeleteIntegration { service, id } => integration::delete(draft, *service, *id),
         Operation::CreatePolicy(change) => policy::create(draft, change).map(CommandOutput::Object),
         Operation::UpdatePolicy { id, change } => policy::update(draft, *id, change),

@@ -1,0 +1,47 @@
+//! Routing keys and tokens over time.
+
+use std::time::Duration;
+
+use pd_kit::rig::{Rig, event};
+use serde_json::json;
+
+use super::{LIMIT, has, run};
+
+#[test]
+fn a_replaced_key_works_until_its_overlap_ends() {
+    let mut rig = Rig::prepare("");
+    rig.control_clock();
+    rig.up();
+    rig.apply(&json!({}));
+    let old = rig.add_integration(&["webhook"]);
+    let rotate = |overlap: &str| {
+        let command =
+            format!("pd integration rotate-key default webhook --overlap {overlap} --jq .integration_key");
+        run(&rig, &command).lines().next().unwrap().to_owned()
+    };
+    let send = |key: &str, action: &str| rig.post_event(&event(key, action, "disk"));
+    let send_webhook =
+        |key: &str| rig.request("POST", &format!("/integration/{key}/enqueue"), Some(b"{\"title\": \"hook\"}")).unwrap();
+    assert_eq!(send(&old, "trigger").status, 202);
+    run(&rig, "pd export > before.toml");
+    let new = rotate("1h");
+    has(&run(&rig, "pd integration show default webhook"), &[&new, "Its former key works until"]);
+    assert_eq!((send(&old, "trigger").status, send(&new, "resolve").status), (202, 202));
+    rig.wait_until("the new key resolves what the old one opened", LIMIT, || {
+        let resolved = rig.list("/incidents?statuses[]=resolved", "incidents");
+        resolved.len() == 1 && rig.list("/incidents?statuses[]=triggered", "incidents").is_empty()
+    });
+    assert!(send_webhook(&old).status < 300);
+    has(&run(&rig, "pd apply -f before.toml --prune --yes"), &["nothing to do"]);
+    assert!(!run(&rig, "pd audit -o json").contains(&old), "the audit log shows a key");
+
+    rig.advance_clock(Duration::from_secs(3600));
+    let refused = send(&old, "trigger");
+    assert_eq!(refused.status, 400);
+    has(&String::from_utf8_lossy(&refused.body), &["it was replaced"]);
+    assert!(send_webhook(&old).status >= 400 && send_webhook(&new).status < 300);
+
+    // A key that has leaked ends at once, and so do those before it.
+    let (second, third) = (rotate("7d"), rotate("none"));
+    assert_eq!([&new, &second, &third].map(|key| send(key, "trigger").status), [400, 400, 202]);
+}
