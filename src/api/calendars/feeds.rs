@@ -87,7 +87,7 @@ async fn create(mut cx: RequestContext, Body(One(new)): Body<One<FeedCreate>>) -
     let id = cx.submit_new(ask, None, "feed").await?;
     let kept = cx.object::<Feed>(id.as_str())?;
     // A request repeated with its idempotency key gets the existing feed, whose address is not stored.
-    let url = (kept.sha256 == sha256).then(|| cx.links.api("ical", format_args!("{secret}.ics")));
+    let url = (kept.sha256 == sha256).then(|| cx.links.called(&format!("/ical/{secret}.ics")));
     reply::created(wire::Feed { url, ..kept.show(&cx.view()?)? })
 }
 

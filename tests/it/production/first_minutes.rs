@@ -17,3 +17,12 @@ fn a_team_is_told_to_choose_its_last_resort_and_can() {
     let delete = "pd api DELETE /users/$(pd user show lena --jq .id)";
     has(&ends(&rig, 1, delete), &["pd user last-resort"]);
 }
+
+#[test]
+fn addresses_for_other_machines_are_public() {
+    let rig = start("public_url = \"https://example.com/pd\"");
+    let said =
+        run(&rig, "pd feed create --user me; pd heartbeat create nightly --service default --period 1d");
+    has(&said, &["https://example.com/pd/ical/", "https://example.com/pd/heartbeat/"]);
+    assert!(!said.contains("127.0.0.1"), "{said}");
+}
