@@ -34,6 +34,7 @@ use uuid::Uuid;
 
 use super::answers::Intake;
 use super::stream;
+use crate::TokenUses;
 
 #[derive(Clone)]
 pub struct Deps {
@@ -63,6 +64,8 @@ pub struct Deps {
     /// Reports of the installation's processes; empty where there can be only one.
     pub peers: watch::Receiver<Arc<Vec<ProcessReport>>>,
     pub drills: Arc<dyn Drills>,
+    pub token_uses: Arc<TokenUses>,
+    pub recorder: Arc<dyn ActivityRecorder>,
     pub mail_relays: Arc<dyn MailRelays>,
     pub previews: Arc<dyn MessagePreviews>,
     pub answers: Intake,
@@ -146,6 +149,12 @@ pub trait Commands: Send + Sync + 'static {
         idempotency_key: Option<Arc<str>>,
         ask: Operation,
     ) -> Result<CommandResult, SubmitError>;
+}
+
+#[async_trait]
+pub trait ActivityRecorder: Send + Sync + 'static {
+    /// Returns once the state has this process's activity so far, or when that takes long.
+    async fn catch_up(&self);
 }
 
 /// The endpoints for senders.

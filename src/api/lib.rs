@@ -48,6 +48,7 @@ use crate::rest::computing::Computing;
 use crate::rest::context::Api;
 pub use crate::rest::error::Error;
 pub use crate::rest::paths::normalize_paths;
+pub use crate::rest::token_uses::TokenUses;
 use crate::server::{drills, format, mail_relays, status};
 use crate::services::{
     change_events, enqueue, event_rules, forwards, grouping_settings, heartbeats, integrations,

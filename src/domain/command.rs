@@ -14,6 +14,7 @@ use strum::VariantNames;
 use uuid::Uuid;
 
 use super::action::UndoResult;
+use super::activity::Activity;
 use super::answer::consent::ConsentChange;
 use super::answer::poll::PollChange;
 use super::answer::{Address, Answer, AnswerResult, Choice, Said};
@@ -423,6 +424,8 @@ pub enum Operation {
         routing_key: RoutingKey,
         overlap: Duration,
     },
+    /// From format 6 on.
+    RecordActivity(Box<Activity>),
 }
 
 impl Operation {

@@ -123,6 +123,7 @@ impl incidents::fact::FactName {
             | Self::OrderMarked
             | Self::EventsUnapplied
             | Self::LastResortChosen
+            | Self::ActivityRecorded
             | Self::AnswerReceived => false,
         }
     }

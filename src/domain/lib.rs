@@ -7,6 +7,7 @@
 
 pub mod access;
 pub mod action;
+pub mod activity;
 pub mod analysis;
 pub mod answer;
 pub mod audit;

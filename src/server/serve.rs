@@ -3,6 +3,7 @@
 mod endpoints;
 mod forwarding;
 mod polling;
+mod reporting;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +17,11 @@ use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Admission, CommandIntake, Deps, EventIntake, Limits, Writer};
 use pd_pipeline::notify::sender::Sender;
 use pd_pipeline::notify::stage::Notify;
-use pd_pipeline::self_monitor::SelfMonitor;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::{self, Handle, ProcessEnv};
 use pd_pipeline::{drill, pacer};
 use pd_store::journal;
-use pd_wire::status::{Process, ProcessReport};
+use pd_wire::status::ProcessReport;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -46,8 +46,7 @@ use crate::startup::data_dir::DataDir;
 use crate::startup::format_upgrade::FormatUpgrade;
 use crate::startup::{local_tokens, startup_secrets};
 use crate::status::load::Load;
-use crate::status::local_monitor_host::{self, LocalMonitorHost};
-use crate::status::peers;
+use crate::status::local_monitor_host;
 use crate::stores::append_timings::AppendTimings;
 use crate::stores::disk_space;
 
@@ -87,7 +86,7 @@ pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle
         notify: Arc::clone(&stores.notify),
         shutdown,
     };
-    let server =
+    let mut server =
         Server::build(&options, data_dir, stores, world, url.clone(), appends, (stages, faults)).await?;
     let first = server.first_start(&options).await?;
     let mail_tls = mail.as_ref().and_then(|it| it.certificate.clone());
@@ -155,6 +154,8 @@ struct Server {
     serving: CancellationToken,
     /// Ends the sending, while the stages still run.
     sending: CancellationToken,
+    /// Ends the record of activity, once nothing is accepted any more.
+    recording: CancellationToken,
     /// The tasks of the doors end when all handles to them are dropped.
     doors: JoinSet<()>,
     sends: JoinHandle<()>,
@@ -277,6 +278,7 @@ impl Server {
             sources,
             serving,
             sending,
+            recording: CancellationToken::new(),
             doors,
             sends,
             heartbeat,
@@ -337,43 +339,6 @@ impl Server {
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(startup.run()));
     }
 
-    /// The status of this process, kept up to date, for itself and for the other processes.
-    fn publish_status(&self) -> watch::Receiver<Arc<Process>> {
-        let (publish, process) = watch::channel(Arc::new(self.sources.process_status()));
-        tokio::spawn(Arc::clone(&self.sources).run(publish));
-        if let StoreKind::Clusters(clusters) = &self.stores.kind
-            && let Some(doors) = clusters.iter().find(|cluster| cluster.uses.contains(&"doors"))
-        {
-            let (clock, shutdown) = (Arc::clone(&self.world.clock), self.world.shutdown.clone());
-            let (doors, process) = (doors.clone(), process.clone());
-            tokio::spawn(peers::exchange_status(doors, process, self.peers.clone(), clock, shutdown));
-        }
-        process
-    }
-
-    /// Starts self-monitoring, until the shutdown.
-    fn start_self_monitor(&self, config: &Config) -> Result<(), Error> {
-        let host = LocalMonitorHost::new(
-            config.watch.clone(),
-            &config.deliver.proxy,
-            self.sources.transports.email.clone(),
-            Arc::clone(&self.sources),
-            Arc::clone(self.sender.metrics()),
-            self.events.clone(),
-            self.store_health.clone(),
-        )?;
-        let monitor = SelfMonitor {
-            host: Arc::new(host),
-            clock: Arc::clone(&self.world.clock),
-            ids: Arc::clone(&self.world.ids),
-            settings: local_monitor_host::settings(&config.watch, &self.data_dir.node),
-            reporter: self.heartbeat.clone(),
-            shutdown: self.serving.clone(),
-        };
-        tokio::spawn(monitor.run());
-        Ok(())
-    }
-
     /// Starts the task that runs drills, until the shutdown.
     fn start_drills(&self) -> Drills {
         let host = local_drill_host::LocalDrillHost {
@@ -403,6 +368,7 @@ impl Server {
         self.serving.cancel();
         // The listener bounds its own drain.
         let _ = listening.await;
+        self.recording.cancel();
         drop((self.events, self.commands));
         let clock = Arc::clone(&self.world.clock);
         let doors = async { while self.doors.join_next().await.is_some() {} };

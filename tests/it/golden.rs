@@ -137,6 +137,7 @@ fn snapshots_of_incidents_are_read() {
     records.extend(lines("2/taken-snapshot.jsonl"));
     records.extend(lines("3/links-snapshot.jsonl"));
     records.extend(lines("6/answers-snapshot.jsonl"));
+    records.extend(lines("6/production-snapshot.jsonl"));
     let parsed: Vec<snapshot::Record> =
         records.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
     let again: Vec<Value> = parsed.iter().map(|record| serde_json::to_value(record).unwrap()).collect();

@@ -56,6 +56,7 @@ impl Resource for Token {
             role: self.role.map(|limit| role(limit).into()),
             created_at: self.created_at.to_iso(),
             expires_at: self.expires_at.map(|at| at.to_iso()),
+            last_used_at: view.token_uses.latest(view.state, self.id).map(Timestamp::to_iso),
             token: None,
         })
     }

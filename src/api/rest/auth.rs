@@ -35,6 +35,7 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
         Ok(token) => token,
         Err(error) => return error.into_response(),
     };
+    api.deps.token_uses.note(token.id, now);
     let route = match check_access(&api.routes, &state, &token, &request, now) {
         Ok(route) => route,
         Err(error) => return error.into_response(),

@@ -14,3 +14,4 @@ pub(crate) mod query;
 pub(crate) mod redaction;
 pub(crate) mod reply;
 pub(crate) mod resource;
+pub(crate) mod token_uses;

@@ -39,6 +39,7 @@ use pd_wire::rest::priority::Priority;
 use pd_wire::rest::reference::{Linked, Reference};
 
 use super::deps::Deps;
+use crate::TokenUses;
 use crate::rest::links::Links;
 use crate::rest::query::Query;
 
@@ -56,6 +57,7 @@ pub(crate) struct View<'a> {
     /// The archived incident that is shown, if it is one: it has the names of objects that were deleted since.
     pub(crate) closed: Option<&'a ClosedIncident>,
     pub(crate) viewer: Viewer<'a>,
+    pub(crate) token_uses: &'a TokenUses,
 }
 
 /// The id of an object to which answers refer.
@@ -114,6 +116,7 @@ impl<'a> View<'a> {
             channels,
             closed: None,
             viewer,
+            token_uses: &deps.token_uses,
         })
     }
 

@@ -104,12 +104,13 @@ enum Command {
     RevokeLinks(RevokeLinks),
 }
 
-const COLUMNS: [Column<Token>; 7] = [
+const COLUMNS: [Column<Token>; 8] = [
     shrinking("LABEL", |it, _| Cell::new(&it.label)),
     column("USER", |it, _| Cell::new(names(&it.user))),
     column("SCOPE", |it, _| Cell::new(it.scope.as_str())),
     column("EXPIRES", |it, at| time_cell(&it.expires_at, at)),
     column("ID", |it, _| Cell::new(&it.head.id)),
+    column("LAST USED", |it, at| time_cell(&it.last_used_at, at)),
     wide("ROLE", |it, _| it.role.as_ref().map(|role| Cell::new(role.as_str())).unwrap_or_default()),
     wide("CREATED", |it, at| Cell::new(at.show(&it.created_at))),
 ];

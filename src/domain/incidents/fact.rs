@@ -10,6 +10,7 @@ use uuid::Uuid;
 
 use super::state::StoredObject;
 use crate::action::{ActionKind, OverrideChange};
+use crate::activity::Activity;
 use crate::answer::conversation::{DecidedAnswer, MessageNote};
 use crate::answer::poll::Poll;
 use crate::audit::Change;
@@ -716,6 +717,8 @@ pub enum Fact {
     LastResortChosen {
         user: UserId,
     },
+    /// From format 6 on.
+    ActivityRecorded(Box<Activity>),
 }
 
 /// See [`Fact::IncidentOpened`].

@@ -14,6 +14,7 @@ use super::evolve;
 use super::fact::RememberedClose;
 use super::state::{Account, CommandRecord, Door, Quarantined, State, StoredObject};
 use crate::action::LastAction;
+use crate::activity::Lapse;
 use crate::answer::conversation::{DecidedAnswer, SentMessage};
 use crate::answer::poll::Poll;
 use crate::audit::Change;
@@ -22,12 +23,12 @@ use crate::command::CommandResult;
 use crate::directions::RequestResult;
 use crate::forward::queue::{QueueStatus, QueuedEvent};
 use crate::heartbeat::Heartbeat;
-use crate::id::{EscalationRuleId, ObjectId, ScheduleId, UserId};
+use crate::id::{EscalationRuleId, ObjectId, ScheduleId, TokenId, UserId};
 use crate::incident::Incident;
 use crate::maintenance::MaintenanceWindow;
 use crate::policy::EscalationPolicy;
 use crate::rule::{Rule, RuleCount, RuleRef, RuleScope};
-use crate::schedule::{Calendar, Feed, Schedule};
+use crate::schedule::{Calendar, Feed, Schedule, Span};
 use crate::sender_order::Mark;
 use crate::service::Service;
 use crate::shift_notice::ShiftWatch;
@@ -123,6 +124,13 @@ pub enum Record {
     OrderMark(Arc<Mark>),
     /// Oldest first. From format 6 on.
     Unapplied(Arc<Unapplied>),
+    /// The time that the ledger covers. From format 6 on, like the next three.
+    Ledger(Span),
+    /// The events of an hour.
+    Accepted(Timestamp, u64),
+    /// Oldest first.
+    Lapse(Lapse),
+    TokenUsed(TokenId, Timestamp),
 }
 
 /// Totals since the installation was set up.
@@ -190,6 +198,10 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(conversation_records(state))
         .chain(state.order_marks.iter().cloned().map(Record::OrderMark))
         .chain(state.unapplied.iter().cloned().map(Record::Unapplied))
+        .chain(state.ledger.covered.map(Record::Ledger))
+        .chain(state.ledger.accepted.iter().map(|(hour, count)| Record::Accepted(*hour, *count)))
+        .chain(state.ledger.lapses.iter().cloned().map(Record::Lapse))
+        .chain(state.ledger.token_uses.iter().map(|(token, at)| Record::TokenUsed(*token, *at)))
 }
 
 fn conversation_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
@@ -339,6 +351,10 @@ fn insert_record(state: &mut State, record: Record) {
         Record::Poll(provider, poll) => _ = state.polls.insert(provider, poll),
         Record::OrderMark(mark) => state.order_marks.insert(mark),
         Record::Unapplied(event) => state.unapplied.push(event),
+        Record::Ledger(covered) => state.ledger.covered = Some(covered),
+        Record::Accepted(hour, count) => _ = state.ledger.accepted.insert(hour, count),
+        Record::Lapse(lapse) => state.ledger.lapses.push_back(lapse),
+        Record::TokenUsed(token, at) => _ = state.ledger.token_uses.insert(token, at),
         Record::Audited(change) => {
             state.audit_total = change.number;
             state.audit.push_back(change);

@@ -11,6 +11,7 @@ use uuid::Uuid;
 use super::fact::RememberedClose;
 use super::table::{AnyObject, AnyTable, ObjectRules, Table};
 use crate::action::LastAction;
+use crate::activity::Ledger;
 use crate::answer::conversation::Conversations;
 use crate::answer::poll::Poll;
 use crate::audit::Change;
@@ -153,6 +154,7 @@ pub struct State {
     pub audit: Vector<Arc<Change>>,
     /// Changes ever recorded.
     pub audit_total: u64,
+    pub ledger: Ledger,
 }
 
 /// An object of a kind that has no facts and operations of its own, but shares those that carry this.

@@ -17,7 +17,7 @@ use pd_domain::unapplied::{Reason, Unapplied};
 use pd_wire::rest::integration as wire;
 use uuid::Uuid;
 
-use super::{EventIntake, RejectReason, Written};
+use super::{EventIntake, RejectReason, Tally, Written};
 use crate::door::ParsedEvent;
 
 pub(super) const VIA_EVENTS: &str = "events";
@@ -88,10 +88,14 @@ struct Arrival {
 pub(super) struct Arrivals {
     latest: Mutex<VecDeque<Arrival>>,
     written: Mutex<Option<Written>>,
+    tally: Arc<Tally>,
 }
 
 impl Arrivals {
     pub(super) fn stored(&self, at: Timestamp, origin: Origin, written: Written, what: Stored) {
+        if !matches!(what, Stored::Implied | Stored::Ping) {
+            self.tally.count_accepted();
+        }
         if !matches!(what, Stored::Implied) {
             self.push(at, origin, Outcome::Stored(written, what));
         }
@@ -117,7 +121,16 @@ impl Arrivals {
 }
 
 impl EventIntake {
+    pub fn tally(&self) -> &Arc<Tally> {
+        &self.arrivals.tally
+    }
+
     pub fn refused(&self, origin: Origin, reason: &RejectReason) {
+        if let RejectReason::Later(error) = reason
+            && origin.via != VIA_HEARTBEAT
+        {
+            self.arrivals.tally.count_refused(error, self.deps.clock.now());
+        }
         let status = if matches!(reason, RejectReason::Later(_)) { "deferred" } else { "refused" };
         self.report(origin, status, "", &reason.text());
     }

@@ -10,6 +10,7 @@ mod events;
 mod heartbeat;
 mod http;
 mod registration;
+mod tally;
 mod translated;
 mod writer;
 
@@ -24,6 +25,7 @@ pub use commands::{CommandIntake, SubmitError};
 pub use events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
 pub use http::{charset, router};
 pub use registration::{close_others, register};
+pub use tally::Tally;
 pub use translated::{Content, Translated};
 pub use writer::{Writer, Written};
 

@@ -22,7 +22,7 @@ use crate::stores::StoreKind;
 
 impl Server {
     pub(super) fn start_endpoints(
-        &self,
+        &mut self,
         config: &Config,
         mail: Option<MailListener>,
     ) -> Result<Router, Error> {
@@ -38,6 +38,8 @@ impl Server {
             intake: self.commands.clone(),
             keyring: Arc::clone(&self.data_dir.keyring),
         });
+        let ((process, predecessor), token_uses) = (self.publish_status(), Arc::default());
+        let recorder = Arc::new(self.start_recorder(predecessor, Arc::clone(&token_uses)));
         let deps = pd_api::deps::Deps {
             incidents: self.incidents.state.clone(),
             notify: self.sources.notify.state.clone(),
@@ -68,7 +70,9 @@ impl Server {
                 channels: self.sources.transports.usable(),
                 senders: self.sources.transports.senders(),
             },
-            process: self.publish_status(),
+            process,
+            token_uses,
+            recorder,
             peers: self.peers.subscribe(),
             drills: Arc::new(adapters::DrillService(self.start_drills())),
             mail_relays: Arc::new(MailRelays::new(

@@ -5,6 +5,8 @@ pub(crate) mod load;
 pub(crate) mod local_monitor_host;
 pub(crate) mod metrics;
 pub(crate) mod peers;
+pub(crate) mod recorder;
+pub(crate) mod sign_of_life;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::PeerSettings;
 use pd_store::cassandra::{Presence, Store};
 use pd_wire::status::{Process, ProcessReport};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
@@ -94,6 +94,12 @@ fn is_recent(report: &ProcessReport, now: Timestamp) -> bool {
     Timestamp::parse(&report.told_at).is_some_and(|at| now.since(at) < age_max)
 }
 
+/// The time of the latest report, if no process seems to run.
+fn silent_since(reports: &[ProcessReport], now: Timestamp) -> Option<Timestamp> {
+    let latest = reports.iter().filter_map(|report| Timestamp::parse(&report.told_at)).max();
+    latest.filter(|_| !reports.iter().any(|report| is_recent(report, now)))
+}
+
 /// A hint if another process runs under the name of this one.
 pub(super) fn namesake_hint(reports: &[ProcessReport], node: &str) -> Option<String> {
     let count = reports.iter().filter(|it| it.process.node == node).count();
@@ -124,14 +130,16 @@ fn with_namesakes(
 }
 
 /// Publishes this process's status for the others, and reads theirs, until the shutdown. It is displayed, and shows
-/// when polling has to be taken over. `doors` is where the rows are.
+/// when polling has to be taken over. `doors` is where the rows are. If no process ran when this one started,
+/// `away_since` gets the time of the last report.
 pub(crate) async fn exchange_status(
     doors: Cluster,
     me: watch::Receiver<Arc<Process>>,
-    publish: watch::Sender<Arc<Vec<ProcessReport>>>,
+    (publish, away_since): (watch::Sender<Arc<Vec<ProcessReport>>>, oneshot::Sender<Timestamp>),
     clock: SharedClock,
     shutdown: CancellationToken,
 ) {
+    let (started_at, mut away_since) = (clock.now(), Some(away_since));
     let mut told_at: Option<Duration> = None;
     let mut presence = None;
     while !shutdown.is_cancelled() {
@@ -142,6 +150,10 @@ pub(crate) async fn exchange_status(
             let (now, node) = (clock.monotonic(), me.borrow().node.clone());
             // Before the row is overwritten, or another process with this name might never be seen.
             read_reports(presence, &publish, &node, &clock).await;
+            if let Some((away_since, at)) = away_since.take().zip(silent_since(&publish.borrow(), started_at))
+            {
+                let _ = away_since.send(at);
+            }
             if told_at.is_none_or(|at| now.saturating_sub(at) >= PUBLISH_INTERVAL) {
                 told_at = Some(now);
                 let mut row = Process::clone(&me.borrow());

@@ -31,6 +31,8 @@ pub struct Token {
     pub created_at: String,
     /// Null: never.
     pub expires_at: Option<String>,
+    /// Null: never, or not since the release that began to record it.
+    pub last_used_at: Option<String>,
     /// The secret; only in the response that creates the token.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<String>,

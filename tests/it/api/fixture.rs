@@ -243,6 +243,8 @@ impl Fixture {
             process: told,
             peers: watch::channel(Arc::default()).1,
             drills: Arc::new(NoDrills),
+            token_uses: Arc::default(),
+            recorder: Arc::new(NoActivity),
             mail_relays: Arc::new(OneRelay),
             previews: Arc::new(Titles),
             callbacks: Vec::new(),
@@ -483,4 +485,11 @@ impl pd_api::deps::Senders for NoSenders {
     ) -> Result<(), pd_pipeline::ingest::RejectReason> {
         Ok(())
     }
+}
+
+struct NoActivity;
+
+#[async_trait]
+impl pd_api::deps::ActivityRecorder for NoActivity {
+    async fn catch_up(&self) {}
 }

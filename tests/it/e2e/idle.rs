@@ -79,6 +79,8 @@ fn an_idle_server_writes_nothing_and_hardly_runs() {
         let mut files: Vec<_> = std::fs::read_dir(rig.data())
             .unwrap()
             .map(|it| it.unwrap())
+            // Its time is the last sign of life, which is renewed once a minute.
+            .filter(|it| it.file_name() != "alive")
             .map(|it| {
                 (it.file_name(), it.metadata().unwrap().modified().unwrap(), it.metadata().unwrap().len())
             })

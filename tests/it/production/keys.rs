@@ -20,8 +20,9 @@ fn a_replaced_key_works_until_its_overlap_ends() {
         run(&rig, &command).lines().next().unwrap().to_owned()
     };
     let send = |key: &str, action: &str| rig.post_event(&event(key, action, "disk"));
-    let send_webhook =
-        |key: &str| rig.request("POST", &format!("/integration/{key}/enqueue"), Some(b"{\"title\": \"hook\"}")).unwrap();
+    let send_webhook = |key: &str| {
+        rig.request("POST", &format!("/integration/{key}/enqueue"), Some(b"{\"title\": \"hook\"}")).unwrap()
+    };
     assert_eq!(send(&old, "trigger").status, 202);
     run(&rig, "pd export > before.toml");
     let new = rotate("1h");
@@ -44,4 +45,24 @@ fn a_replaced_key_works_until_its_overlap_ends() {
     // A key that has leaked ends at once, and so do those before it.
     let (second, third) = (rotate("7d"), rotate("none"));
     assert_eq!([&new, &second, &third].map(|key| send(key, "trigger").status), [400, 400, 202]);
+}
+
+#[test]
+fn a_token_shows_its_last_use_also_after_a_restart() {
+    let mut rig = super::start("");
+    run(&rig, "umask 077; pd key create used -q > used; pd key create unused -q > unused");
+    let position = |rig: &Rig| rig.get("/status").json()["status"]["stages"][0]["position"].as_u64().unwrap();
+    let last_uses = |rig: &Rig| {
+        let tokens = rig.list("/tokens", "tokens");
+        let of = |label: &str| tokens.iter().find(|it| it["label"] == label).unwrap()["last_used_at"].clone();
+        (of("used"), of("unused"))
+    };
+    let before = position(&rig);
+    run(&rig, "for it in $(seq 20); do pd list --token-file used; done");
+    let seen = last_uses(&rig);
+    assert!(seen.0.is_string() && seen.1.is_null(), "{seen:?}");
+    assert!(position(&rig) < before + 10, "each use was stored");
+    assert_eq!(rig.term(), Some(0));
+    rig.up();
+    assert_eq!(last_uses(&rig), seen);
 }

@@ -70,6 +70,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             _ = state.polls.insert(Arc::clone(provider), poll.clone())
         }
         Fact::ForwardQueued { ref forwards, ref event } => forward::enqueue(state, forwards, event),
+        Fact::ActivityRecorded(ref activity) => state.ledger.add(activity),
         Fact::LinksRevoked { at } => state.links_revoked_at = at,
         Fact::DoorOpened { door, process, at } => {
             state.doors.insert(door, Door { process, opened_at: at });
@@ -128,7 +129,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             state.users.change(&user, |user| user.notification_rules.retain(|rule| rule.id != id));
         }
         Fact::TokenIssued(ref token) => insert(state, token.clone()),
-        Fact::TokenRevoked { id } => _ = state.tokens.remove(&id),
+        Fact::TokenRevoked { id } => _ = (state.tokens.remove(&id), state.ledger.token_uses.remove(&id)),
         Fact::TeamSet(ref team) => insert(state, (**team).clone()),
         Fact::TeamDeleted { id } => _ = state.teams.remove(&id),
 

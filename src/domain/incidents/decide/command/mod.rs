@@ -47,6 +47,7 @@ use pd_base::mutants::{self, Mutant};
 use super::draft::Draft;
 use super::handover;
 use crate::action::ActionKind;
+use crate::activity::Activity;
 use crate::command::{Actor, Command, CommandOutput, CommandResult, Operation, Rejection};
 use crate::format;
 use crate::incidents::fact::Fact;
@@ -112,6 +113,14 @@ fn enable_format(draft: &mut Draft, format: u16) -> Result<CommandOutput, Reject
     if format > format::of(draft.state.format) {
         draft.emit(Fact::FormatEnabled { format, at: draft.now });
     }
+    Ok(CommandOutput::Changed)
+}
+
+fn record_activity(draft: &mut Draft, activity: &Activity) -> Result<CommandOutput, Rejection> {
+    check::format(draft, format::PRODUCTION)?;
+    let mut activity = Box::new(activity.clone());
+    activity.token_uses.retain(|(token, _)| draft.state.tokens.contains_key(token));
+    draft.emit(Fact::ActivityRecorded(activity));
     Ok(CommandOutput::Changed)
 }
 
@@ -256,6 +265,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
             contact_method::change_consent(draft, address, *change)
         }
         Operation::ChangePoll { provider, change } => answer::change_poll(draft, provider, change),
+        Operation::RecordActivity(activity) => record_activity(draft, activity),
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
 }

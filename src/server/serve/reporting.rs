@@ -1,0 +1,78 @@
+//! Starts what reports on a server: its status, the record of its activity, and self-monitoring.
+
+use std::sync::Arc;
+
+use pd_api::TokenUses;
+use pd_pipeline::self_monitor::SelfMonitor;
+use pd_wire::status::Process;
+use tokio::sync::{oneshot, watch};
+
+use super::Server;
+use crate::Error;
+use crate::config::Config;
+use crate::status::local_monitor_host::{self, LocalMonitorHost};
+use crate::status::peers;
+use crate::status::recorder::{self, Predecessor, Recorder};
+use crate::status::sign_of_life::SignOfLife;
+use crate::stores::StoreKind;
+
+impl Server {
+    /// The status of this process, kept up to date, for itself and for the other processes.
+    pub(super) fn publish_status(&self) -> (watch::Receiver<Arc<Process>>, Predecessor) {
+        let (publish, process) = watch::channel(Arc::new(self.sources.process_status()));
+        tokio::spawn(Arc::clone(&self.sources).run(publish));
+        let StoreKind::Clusters(clusters) = &self.stores.kind else {
+            return (process, Predecessor::File(SignOfLife(self.data_dir.at("alive"))));
+        };
+        let (away_since, last_report) = oneshot::channel();
+        if let Some(doors) = clusters.iter().find(|cluster| cluster.uses.contains(&"doors")) {
+            let (clock, shutdown) = (Arc::clone(&self.world.clock), self.world.shutdown.clone());
+            let results = (self.peers.clone(), away_since);
+            tokio::spawn(peers::exchange_status(doors.clone(), process.clone(), results, clock, shutdown));
+        }
+        (process, Predecessor::Reports(last_report))
+    }
+
+    /// The door of commands stays open for the last record.
+    pub(super) fn start_recorder(
+        &mut self,
+        predecessor: Predecessor,
+        token_uses: Arc<TokenUses>,
+    ) -> recorder::Handle {
+        let recorder = Recorder {
+            commands: self.commands.clone(),
+            incidents: self.incidents.state.clone(),
+            tally: Arc::clone(self.events.tally()),
+            token_uses,
+            node: self.data_dir.node.clone(),
+            clock: Arc::clone(&self.world.clock),
+            ids: Arc::clone(&self.world.ids),
+        };
+        let (handle, task) = recorder.start(predecessor, self.recording.clone());
+        self.doors.spawn(task);
+        handle
+    }
+
+    /// Starts self-monitoring, until the shutdown.
+    pub(super) fn start_self_monitor(&self, config: &Config) -> Result<(), Error> {
+        let host = LocalMonitorHost::new(
+            config.watch.clone(),
+            &config.deliver.proxy,
+            self.sources.transports.email.clone(),
+            Arc::clone(&self.sources),
+            Arc::clone(self.sender.metrics()),
+            self.events.clone(),
+            self.store_health.clone(),
+        )?;
+        let monitor = SelfMonitor {
+            host: Arc::new(host),
+            clock: Arc::clone(&self.world.clock),
+            ids: Arc::clone(&self.world.ids),
+            settings: local_monitor_host::settings(&config.watch, &self.data_dir.node),
+            reporter: self.heartbeat.clone(),
+            shutdown: self.serving.clone(),
+        };
+        tokio::spawn(monitor.run());
+        Ok(())
+    }
+}
