@@ -49,7 +49,7 @@ use crate::rest::context::Api;
 pub use crate::rest::error::Error;
 pub use crate::rest::paths::normalize_paths;
 pub use crate::rest::token_uses::TokenUses;
-use crate::server::{drills, format, mail_relays, status};
+use crate::server::{drills, format, mail_relays, promise, status};
 use crate::services::{
     change_events, enqueue, event_rules, forwards, grouping_settings, heartbeats, integrations,
     maintenance_windows, pagerduty_rules, route_trial, rule_trial, senders, simulate, webhooks,
@@ -124,6 +124,7 @@ fn routes_with_token() -> Routes {
         overrides::routes(),
         pagerduty_rules::routes(),
         policies::routes(),
+        promise::routes(),
         reports::routes(),
         route_trial::routes(),
         rule_trial::routes(),

@@ -1,4 +1,6 @@
-//! `pd report`: what people carried, how services were answered, and which alerts are noise.
+//! `pd report`: what people carried, how services were answered, which alerts are noise, and the promise.
+
+mod promise;
 
 use std::path::Path;
 use std::time::Duration;
@@ -29,7 +31,7 @@ Examples:
   $ pd report people --month last --holidays holidays.ics -o csv
   $ pd report people --since 2026-01-01 --schedule primary --night 20-8";
 
-/// Report on people, services and noise
+/// Report on people, services, noise and the promise
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -48,6 +50,14 @@ enum Command {
     /// bringing somebody in.
     #[command(after_long_help = "Examples:\n  $ pd report noise --since 7d --service shop")]
     Noise(OfServices),
+    /// Show how well the server has kept its promise
+    ///
+    /// The share of events that it accepted, the share of urgent first pages that a provider had within 5 s of their event,
+    /// the time that it was away, and each miss with its cause.
+    #[command(
+        after_long_help = "Examples:\n  $ pd report promise\n  $ pd report promise --month last -o json"
+    )]
+    Promise(Period),
     /// Say whether an incident was worth waking you
     #[command(after_long_help = "Examples:\n  $ pd report rate 12 no")]
     Rate {
@@ -93,7 +103,7 @@ pub(crate) struct Period {
     /// A month: 2026-11, `this` or `last`
     #[arg(long, conflicts_with_all = ["since", "until"])]
     month: Option<String>,
-    /// Start: `monday`, `2026-12-01`, or how long ago [default: 30d; for people this month]
+    /// Start: `monday`, `2026-12-01`, or how long ago [default: 30d; for people and the promise this month]
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
     /// End [default: now]
@@ -154,6 +164,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Services(of) => {
             of.print(session, &client, Request::get("/reports/services"), &SERVICES).await
         }
+        Command::Promise(period) => promise::run(session, &client, period.or_this_month()).await,
         Command::Noise(of) => of.print(session, &client, Request::get("/reports/noise"), &NOISE).await,
         Command::People(People { mut of, schedule, night, holidays }) => {
             let read =
@@ -161,9 +172,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             let holidays = holidays.into_iter().map(read).collect::<Result<_, _>>()?;
             let times = WorkingTimes { night: Some(time_args::hours(&night)?), holidays };
             let request = Request::command(Method::POST, "/reports/people", json!(times));
-            if of.period.since.is_none() && of.period.until.is_none() {
-                of.period.month.get_or_insert_with(|| "this".to_owned());
-            }
+            of.period = of.period.or_this_month();
             let request = with_ids(&client, request, Kind::Schedule, &schedule).await?;
             of.print(session, &client, request, &PEOPLE).await
         }
@@ -176,6 +185,32 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             session.out.object("rating", &rating, |_| said, now)?;
             Ok(Exit::Ok)
         }
+    }
+}
+
+impl Period {
+    fn or_this_month(mut self) -> Self {
+        if self.since.is_none() && self.until.is_none() {
+            self.month.get_or_insert_with(|| "this".to_owned());
+        }
+        self
+    }
+
+    fn add_to(&self, session: &Session, mut request: Request) -> anyhow::Result<Request> {
+        let clock = self.zone.clock(session.now())?;
+        for (name, typed) in [("since", &self.since), ("until", &self.until)] {
+            if let Some(typed) = typed {
+                request = request.with(name, clock.parse(typed, Direction::Back)?.to_iso());
+            }
+        }
+        if let Some(month) = &self.month {
+            let zone = Zone::from(clock.zone.clone());
+            let first = first_day(month, zone.civil(session.now()).date())?;
+            request = request
+                .with("since", zone.instant(first.into()).to_iso())
+                .with("until", zone.instant(first.saturating_add(1.month()).into()).to_iso());
+        }
+        Ok(request.with("time_zone", clock.zone_name()?))
     }
 }
 
@@ -208,26 +243,13 @@ pub(crate) async fn with_ids(
 pub(crate) async fn print<Row: DeserializeOwned>(
     session: &mut Session,
     client: &Client,
-    mut request: Request,
+    request: Request,
     period: &Period,
     columns: &[Column<Row>],
 ) -> anyhow::Result<Exit> {
     session.out.check_columns(columns)?;
-    let clock = period.zone.clock(session.now())?;
-    for (name, typed) in [("since", &period.since), ("until", &period.until)] {
-        if let Some(typed) = typed {
-            request = request.with(name, clock.parse(typed, Direction::Back)?.to_iso());
-        }
-    }
-    if let Some(month) = &period.month {
-        let zone = Zone::from(clock.zone.clone());
-        let first = first_day(month, zone.civil(session.now()).date())?;
-        request = request
-            .with("since", zone.instant(first.into()).to_iso())
-            .with("until", zone.instant(first.saturating_add(1.month()).into()).to_iso());
-    }
     let One::<Report<Value>>(report) =
-        client.with_timeouts(TIMEOUTS).send(&request.with("time_zone", clock.zone_name()?)).await?.json()?;
+        client.with_timeouts(TIMEOUTS).send(&period.add_to(session, request)?).await?.json()?;
     let rows: Vec<Typed<Row>> = report.rows.into_iter().map(Typed::read).collect::<Result<_, _>>()?;
     session.list("row", &rows, columns, "nothing found in that time")?;
     report.notes.iter().for_each(|note| session.out.note(&escape(note)));

@@ -91,6 +91,7 @@ impl Server {
             metrics: metrics::renderer(
                 Arc::clone(&self.sources),
                 Arc::clone(self.sender.metrics()),
+                Arc::clone(self.events.tally()),
                 move || doors.as_ref().map(|doors| doors.commits()),
             ),
         };

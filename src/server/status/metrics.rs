@@ -4,8 +4,13 @@
 use std::fmt;
 use std::sync::Arc;
 
+use pd_base::mutex::Mutex;
+use pd_base::time::Timestamp;
+use pd_domain::analysis::report::promise::{FirstPageCounts, intake};
 use pd_domain::heartbeat::Health;
 use pd_domain::incidents::state::State;
+use pd_domain::schedule::Span;
+use pd_pipeline::ingest::Tally;
 use pd_pipeline::notify::metrics::Metrics;
 use pd_pipeline::stage::Status;
 use pd_wire::status::Process;
@@ -23,10 +28,13 @@ use super::StatusSources;
 pub(crate) fn renderer(
     sources: Arc<StatusSources>,
     messages: Arc<Metrics>,
+    tally: Arc<Tally>,
     commits: impl Fn() -> Option<u64> + Send + Sync + 'static,
 ) -> Arc<dyn Fn() -> String + Send + Sync> {
     let mut registry = Registry::with_prefix("pd");
-    registry.register_collector(Box::new(StatusCollector { sources, messages, commits: Box::new(commits) }));
+    let first_pages = Mutex::new(FirstPageCounts::since(sources.started_at));
+    let collector = StatusCollector { sources, messages, tally, first_pages, commits: Box::new(commits) };
+    registry.register_collector(Box::new(collector));
     let registry = Arc::new(registry);
     Arc::new(move || {
         let mut text = String::new();
@@ -40,6 +48,8 @@ pub(crate) fn renderer(
 struct StatusCollector {
     sources: Arc<StatusSources>,
     messages: Arc<Metrics>,
+    tally: Arc<Tally>,
+    first_pages: Mutex<FirstPageCounts>,
     /// `None`: the doors' store has no transactions.
     commits: Box<dyn Fn() -> Option<u64> + Send + Sync>,
 }
@@ -126,6 +136,7 @@ impl Collector for StatusCollector {
         family(&mut encoder, "heartbeats", "Heartbeats by status.", heartbeats)?;
         family(&mut encoder, "messages", "Messages that this process tried to send.", self.sent())?;
         self.load(&process, &mut encoder)?;
+        self.promise(&state, &mut encoder)?;
         family(
             &mut encoder,
             "store_commits",
@@ -136,6 +147,26 @@ impl Collector for StatusCollector {
 }
 
 impl StatusCollector {
+    /// The figures of `pd report promise`.
+    fn promise(&self, state: &State, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let by_result = |counts: [(&str, u64); 2]| {
+            counts.map(|(result, count)| (vec![("result", result.to_owned())], ConstCounter::new(count)))
+        };
+        let events = [("accepted", self.tally.accepted()), ("refused", self.tally.refused())];
+        let help = "Events that this process accepted, and requests that it told to try again later.";
+        family(encoder, "promise_events", help, by_result(events))?;
+        let pages = {
+            let mut counts = self.first_pages.lock();
+            counts.update(state, self.sources.clock.now());
+            [("in_time", counts.in_time), ("missed", counts.missed)]
+        };
+        let help = "Urgent first pages of the whole installation, by whether a provider had them within 5 s.";
+        family(encoder, "promise_first_pages", help, by_result(pages))?;
+        let away = intake(&state.ledger, Span { start: Timestamp::EPOCH, end: Timestamp::MAX }).away;
+        let away = [(Labels::new(), ConstGauge::new(away.as_secs_f64()))];
+        family(encoder, "promise_away_seconds", "All recorded time in which no process ran.", away)
+    }
+
     /// Metrics of the intake, of connections, and of background jobs.
     fn load(&self, process: &Process, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let load = &process.load;

@@ -73,6 +73,44 @@ pub struct NoiseRow {
     pub not_worth_it: usize,
 }
 
+/// `GET /reports/promise`. Shares are from 0 to 1, and null where there was nothing to count.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Promise {
+    pub since: String,
+    pub until: String,
+    pub events_accepted: u64,
+    /// Requests that were told to try again later.
+    pub events_refused: u64,
+    pub accepted_share: Option<f64>,
+    pub urgent_first_pages: u64,
+    pub pages_in_time: u64,
+    pub in_time_share: Option<f64>,
+    pub away_seconds: f64,
+    /// Oldest first.
+    pub misses: Vec<Miss>,
+    /// What a reader must know about the figures.
+    pub notes: Vec<String>,
+}
+
+named! { Promise: "promise", "promises"; }
+
+/// A time in which the promise was not kept.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Miss {
+    pub at: String,
+    /// `away`, `events_refused` or `page_late`.
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// How long it lasted; null: a page that no provider has confirmed.
+    pub seconds: Option<f64>,
+    /// Of a page.
+    pub incident_number: Option<u64>,
+    pub summary: String,
+    pub cause: String,
+}
+
 /// What a rule on trial would have done to a past alert.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct TrialRow {

@@ -3,6 +3,7 @@
 
 mod first_minutes;
 mod keys;
+mod promise;
 
 use std::time::Duration;
 

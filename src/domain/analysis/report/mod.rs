@@ -2,6 +2,7 @@
 
 mod noise;
 mod people;
+pub mod promise;
 mod services;
 
 use std::collections::BTreeSet;

@@ -1,0 +1,79 @@
+//! `pd report promise`: how well the server has kept its promise.
+
+use pd_client::{Client, Request};
+use pd_wire::rest::report::{Miss, Promise};
+
+use super::{Period, TIMEOUTS};
+use crate::error::Exit;
+use crate::output::{TimeFormat, Tone, escape};
+use crate::session::Session;
+
+/// The share of urgent first pages that should be in time.
+const AIM: f64 = 0.9999;
+
+pub(super) async fn run(session: &mut Session, client: &Client, period: Period) -> anyhow::Result<Exit> {
+    let request = period.add_to(session, Request::get("/reports/promise"))?;
+    let promise = client.with_timeouts(TIMEOUTS).one::<Promise>(&request).await?;
+    let now = session.now();
+    session.out.allow_pager();
+    session.out.object("promise", &promise, |times| describe(&promise, times), now)?;
+    promise.notes.iter().for_each(|note| session.out.note(&escape(note)));
+    Ok(Exit::Ok)
+}
+
+fn describe(promise: &Promise, times: &TimeFormat) -> String {
+    let aim = match promise.in_time_share {
+        Some(share) if share < AIM => Tone::Bad.paint("; below the aim of 99.99 %"),
+        Some(_) => Tone::Good.paint("; the aim of 99.99 % is met"),
+        None => String::new(),
+    };
+    let (accepted, refused) = (promise.events_accepted, promise.events_refused);
+    let (in_time, pages) = (promise.pages_in_time, promise.urgent_first_pages);
+    let mut lines = vec![
+        format!("from {} to {}", escape(&promise.since), escape(&promise.until)),
+        format!(
+            "events accepted                {}  {accepted} of {}",
+            percent(promise.accepted_share),
+            accepted + refused
+        ),
+        format!(
+            "urgent first pages within 5 s  {}  {in_time} of {pages}{aim}",
+            percent(promise.in_time_share)
+        ),
+        format!("server away                    {:>9}", time(promise.away_seconds)),
+    ];
+    lines.extend((!promise.misses.is_empty()).then(String::new));
+    lines.extend(promise.misses.iter().map(|miss| describe_miss(miss, times)));
+    lines.join("\n")
+}
+
+fn describe_miss(miss: &Miss, times: &TimeFormat) -> String {
+    let lasted = miss.seconds.map(|seconds| format!(" ({})", time(seconds))).unwrap_or_default();
+    format!("{}  {}{lasted}: {}", times.show(&miss.at), escape(&miss.summary), escape(&miss.cause))
+}
+
+/// Rounded down, so that a miss never shows as 100 %.
+fn percent(share: Option<f64>) -> String {
+    let text = share
+        .map_or_else(|| "none".to_owned(), |share| format!("{:.3} %", (share * 100_000.0).floor() / 1000.0));
+    format!("{text:>9}")
+}
+
+fn time(seconds: f64) -> String {
+    match seconds {
+        ..120.0 => format!("{seconds:.1} s"),
+        ..7200.0 => format!("{:.1} min", seconds / 60.0),
+        _ => format!("{:.1} h", seconds / 3600.0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_miss_never_shows_as_all() {
+        let shown = [Some(1.0), Some(0.999_999_9), Some(0.5), None].map(percent);
+        assert_eq!(shown.each_ref().map(|it| it.trim()), ["100.000 %", "99.999 %", "50.000 %", "none"]);
+    }
+}
