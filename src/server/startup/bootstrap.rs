@@ -1,28 +1,30 @@
 //! The first start: creates a user, a service, an escalation policy, a token, and the client's context.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use jiff::tz::TimeZone;
+use pd_base::config::Error::Unreadable;
 use pd_base::ids::Ids;
 use pd_base::zone::Zone;
 use pd_client::Secret;
 use pd_client::contexts::{self, Context, Contexts, TokenSource};
 use pd_domain::command::{Actor, Bootstrap, CommandResult, NewUser, Operation};
 use pd_domain::id::IdKey;
+use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
 use pd_domain::user::{CONSOLE_ADDRESS, Role};
 use pd_pipeline::ingest::{CommandIntake, SubmitError};
 use pd_pipeline::keyring::Keyring;
+use tokio::sync::watch;
 use url::Url;
 
 /// Why the installation could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("cannot write a context for the command line: {0}")]
+    #[error("cannot write a context for the command line")]
     Context(#[from] contexts::Error),
-    #[error("cannot write a context for the command line: there is no home directory; set HOME or PD_CONFIG")]
-    NoHome,
-    #[error("cannot create the first user, service and token: {0}")]
+    #[error("cannot create the first user, service and token")]
     Submit(#[from] SubmitError),
     #[error("cannot create the first user, service and token: {0}")]
     Rejected(String),
@@ -32,20 +34,24 @@ pub enum Error {
 
 /// The result of a first start.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct BootstrapResult {
-    /// The name of the context that was created.
-    pub(crate) context: String,
-    /// Whether it is the current context.
-    pub(crate) is_current: bool,
+pub(crate) enum BootstrapResult {
+    /// With the name of the context that was created.
+    InContext { name: String, is_current: bool },
+    /// The server's user has no home directory that it may write to.
+    WithoutContext,
 }
 
 impl BootstrapResult {
     /// What to print on the terminal.
     pub(crate) fn hint(&self) -> String {
-        let name = &self.context;
+        let Self::InContext { name, is_current } = self else {
+            return "first start: created a user and a service\n\
+                    set up your team on this machine: sudo pd setup; `pd admin token` only creates a token"
+                .to_owned();
+        };
         let said =
             format!("first start: created a user, a service and a token; they are in the context `{name}`");
-        if self.is_current {
+        if *is_current {
             return format!("{said}\ntry it in another terminal: pd trigger \"hello\"");
         }
         format!(
@@ -58,7 +64,7 @@ impl BootstrapResult {
 /// Creates everything that a new installation needs. The context is written first: a token that nobody knows is
 /// useless.
 pub(crate) async fn create_installation(
-    commands: &CommandIntake,
+    (commands, incidents): (&CommandIntake, &watch::Receiver<Arc<State>>),
     keyring: &Keyring,
     ids: &dyn Ids,
     contexts: Option<&Path>,
@@ -66,9 +72,18 @@ pub(crate) async fn create_installation(
 ) -> Result<BootstrapResult, Error> {
     let token = pd_api::configuration::tokens::random_token(ids);
     let routing_key = RoutingKey::from_random(ids.key());
-    let before = Contexts::load(contexts.ok_or(Error::NoHome)?)?;
-    let mut contexts = before.clone();
-    let name = write_context(&mut contexts, url, &token, routing_key)?;
+    let written = match contexts.map(|file| WrittenContext::write(file, url, &token, routing_key)) {
+        None => None,
+        Some(Ok(written)) => Some(written),
+        Some(Err(
+            error @ (contexts::Error::Unwritable { .. } | contexts::Error::Invalid(Unreadable { .. })),
+        )) => {
+            tracing::info!(%error, "no context for the command line is written");
+            None
+        }
+        Some(Err(error)) => return Err(error.into()),
+    };
+    let token_sha256: Arc<str> = pd_api::sha256_hex(&token).into();
 
     let user =
         std::env::var("USER").ok().filter(|user| !user.trim().is_empty()).unwrap_or("admin".to_owned());
@@ -87,16 +102,42 @@ pub(crate) async fn create_installation(
             color: None,
         },
         routing_key,
-        token_sha256: pd_api::sha256_hex(&token).into(),
+        token_sha256: Arc::clone(&token_sha256),
     };
-    match commands.submit(Actor::SERVER, None, Operation::Bootstrap(Box::new(founding))).await? {
-        CommandResult::Done(_) => {
-            Ok(BootstrapResult { is_current: contexts.current() == Some(name.as_str()), context: name })
+    let result = commands.submit(Actor::SERVER, None, Operation::Bootstrap(Box::new(founding))).await?;
+    match (result, written) {
+        (CommandResult::Done(_), Some(WrittenContext { name, after, before: _ })) => {
+            Ok(BootstrapResult::InContext { is_current: after.current() == Some(name.as_str()), name })
         }
-        CommandResult::Rejected(rejection) => {
-            restore_context(&mut contexts, &name, &before)?;
+        (CommandResult::Done(_), None) => {
+            // Nobody knows it, and it must not pass for an administrator's way in.
+            let unknown =
+                incidents.borrow().tokens.values().find(|it| it.sha256 == token_sha256).map(|it| it.id);
+            if let Some(id) = unknown {
+                commands.submit(Actor::SERVER, None, Operation::RevokeToken { id }).await?;
+            }
+            Ok(BootstrapResult::WithoutContext)
+        }
+        (CommandResult::Rejected(rejection), written) => {
+            if let Some(WrittenContext { name, before, mut after }) = written {
+                restore_context(&mut after, &name, &before)?;
+            }
             Err(Error::Rejected(rejection.to_string()))
         }
+    }
+}
+
+struct WrittenContext {
+    name: String,
+    before: Contexts,
+    after: Contexts,
+}
+
+impl WrittenContext {
+    fn write(file: &Path, url: &Url, token: &str, routing_key: RoutingKey) -> Result<Self, contexts::Error> {
+        let before = Contexts::load(file)?;
+        let mut after = before.clone();
+        Ok(Self { name: write_context(&mut after, url, token, routing_key)?, before, after })
     }
 }
 
@@ -126,7 +167,7 @@ fn write_context(
     url: &Url,
     token: &str,
     routing_key: RoutingKey,
-) -> Result<String, Error> {
+) -> Result<String, contexts::Error> {
     let mut name = "local".to_owned();
     for n in 2.. {
         // One with this server's own address belongs to an installation that was deleted.

@@ -90,7 +90,11 @@ impl Startup {
                 self.data_dir.at("key").display()
             )),
             Err(error) => {
-                self.report_problem(format!("this installation is empty, and cannot be set up: {error}"));
+                let cause =
+                    std::error::Error::source(&error).map(|cause| format!(": {cause}")).unwrap_or_default();
+                self.report_problem(format!(
+                    "this installation is empty, and cannot be set up: {error}{cause}"
+                ));
                 return false;
             }
         }
@@ -112,7 +116,9 @@ pub(super) async fn ensure_installation(
     contexts: Option<&Path>,
     url: &Url,
 ) -> Result<Option<bootstrap::BootstrapResult>, bootstrap::Error> {
-    match bootstrap::create_installation(commands, &data_dir.keyring, ids, contexts, url).await {
+    match bootstrap::create_installation((commands, &incidents.state), &data_dir.keyring, ids, contexts, url)
+        .await
+    {
         Ok(founded) => Ok(Some(founded)),
         Err(bootstrap::Error::Rejected(_)) if wait_until_installed(incidents).await => Ok(None),
         Err(error) => Err(error),

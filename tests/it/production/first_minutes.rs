@@ -26,3 +26,19 @@ fn addresses_for_other_machines_are_public() {
     has(&said, &["https://example.com/pd/ical/", "https://example.com/pd/heartbeat/"]);
     assert!(!said.contains("127.0.0.1"), "{said}");
 }
+
+#[test]
+fn a_server_starts_without_a_home_directory() {
+    for home in ["-u HOME", "HOME=/proc/nonexistent"] {
+        let rig = pd_kit::rig::Rig::prepare("");
+        let script = format!(
+            "env -u XDG_CONFIG_HOME {home} pd serve --data data --listen 127.0.0.1:0 > log 2>&1 &
+             trap 'kill $!; cat log' EXIT
+             until grep -q 'pd setup' log; do kill -0 $!; sleep 0.1; done
+             export PD_URL=$(grep -o 'http://[0-9.:]*' log) PD_TOKEN=$(pd admin token -q --data data)
+             pd key list"
+        );
+        let said = run(&rig, &script);
+        assert!(said.contains("pd admin token") && !said.contains("first token"), "{said}");
+    }
+}
