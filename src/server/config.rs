@@ -25,6 +25,8 @@ pub struct Config {
     pub html_origin: Option<Url>,
     /// The name of this process; without it, the machine's name.
     pub node: Option<String>,
+    /// The data directory, unless the command line names one.
+    pub data: Option<PathBuf>,
     pub tls: Option<Tls>,
     pub smtp: Smtp,
     /// Gets the requests for Amazon's SNS, where this machine cannot reach Amazon itself.
@@ -139,6 +141,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
     let listen = top.text("listen", listen);
     let (public_url, html_origin) = (top.text("public_url", link), top.text("html_origin", link));
     let node = top.text("node", node);
+    let data = top.text("data", absolute_path);
     let tls = tls(&mut top.section("tls"));
     let smtp = smtp(&mut top.section("smtp"), tls.as_ref());
     let mut cloudwatch = top.section("cloudwatch");
@@ -158,6 +161,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
         public_url,
         html_origin,
         node,
+        data,
         tls,
         smtp,
         sns_url,
@@ -266,6 +270,12 @@ fn node(text: &str) -> Result<String, String> {
         && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'));
     let expected = "expected 1 to 63 letters, digits, dots, hyphens or underscores, such as \"pd-1\"";
     if valid { Ok(text.to_owned()) } else { Err(expected.to_owned()) }
+}
+
+/// Commands run in any directory.
+fn absolute_path(text: &str) -> Result<PathBuf, String> {
+    let expected = || "expected a path that begins with `/`".to_owned();
+    path(text).ok().filter(|path| path.is_absolute()).ok_or_else(expected)
 }
 
 fn client_timeout(text: &str) -> Result<Duration, String> {

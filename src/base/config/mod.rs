@@ -9,7 +9,7 @@ mod store;
 mod suggest;
 mod value;
 
-pub use paths::{BaseDirs, data_dir};
+pub use paths::BaseDirs;
 pub use problem::{Error, Problem};
 pub use section::{Reader, Section};
 pub use store::{Cassandra, CassandraUrl, CommitlogSync, StoreUrl, Stores, stores};

@@ -1,6 +1,6 @@
-//! Directories: the XDG base directories, and the server's data directory.
+//! The XDG base directories.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The current user's base directories. Relative paths in the environment are ignored, as the XDG rules require.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -32,14 +32,11 @@ impl BaseDirs {
     }
 }
 
-/// The server's data directory: the requested one, else the user's.
-pub fn data_dir(asked: Option<&Path>, folders: &BaseDirs) -> PathBuf {
-    asked.map_or_else(|| folders.data.clone(), Path::to_path_buf)
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use std::path::Path;
+
     use super::*;
 
     #[test]

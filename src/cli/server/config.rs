@@ -48,7 +48,8 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 }
 
 fn check(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<Exit> {
-    let config = place.load_config()?;
+    let installation = place.installation(session)?;
+    let config = &installation.config;
     let name = place
         .config_file()
         .map_or_else(|| "no file, all defaults".to_owned(), |path| path.display().to_string());
@@ -58,7 +59,7 @@ fn check(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<Exit
         None => "none".to_owned(),
     };
     let listen = format!("{secure}://{}", config.listen);
-    let (data, incidents) = (place.data(session)?.display().to_string(), config.store.incidents.to_string());
+    let (data, incidents) = (installation.data.display().to_string(), config.store.incidents.to_string());
     let text = format!("{name}: ok\nlisten\t{listen}\ndata\t{data}\nincidents\t{incidents}\ne-mail\t{email}");
     let object = json!({"file": name, "ok": true, "listen": listen, "data": data, "incidents": incidents, "email": email});
     session.out.object("configuration", &object, |_| text, session.now())?;

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use pd_base::config::data_dir;
 use pd_server::ServeOptions;
 use pd_server::config::Config;
 use pd_server::offline::{self, Installation};
@@ -13,7 +12,7 @@ use crate::error::Exit;
 use crate::session::Session;
 
 /// The configuration file that is used by default, if it exists.
-const SYSTEM_CONFIG: &str = "/etc/pd/pd.toml";
+pub(crate) const SYSTEM_CONFIG: &str = "/etc/pd/pd.toml";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -54,7 +53,7 @@ pub(crate) struct InstallationArgs {
     /// Server configuration file [default: /etc/pd/pd.toml, if it exists]
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Data directory [default: ~/.local/share/pd]
+    /// Data directory [default: `data` in the configuration, or ~/.local/share/pd]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
 }
@@ -70,26 +69,26 @@ impl InstallationArgs {
         Ok(self.config_file().as_deref().map(Config::load).transpose()?.unwrap_or_default())
     }
 
-    /// The data directory; `--data` works without a home directory.
     pub(crate) fn data(&self, session: &Session) -> anyhow::Result<PathBuf> {
-        match self.data.as_deref() {
-            Some(asked) => Ok(Path::to_path_buf(asked)),
-            None => Ok(data_dir(None, &session.directories()?)),
-        }
+        Ok(self.installation(session)?.data)
     }
 
     pub(crate) fn installation(&self, session: &Session) -> anyhow::Result<Installation> {
-        Ok(Installation { config: self.load_config()?, data: self.data(session)? })
+        let config = self.load_config()?;
+        let data = match self.data.as_ref().or(config.data.as_ref()) {
+            Some(named) => named.clone(),
+            None => session.directories()?.data,
+        };
+        Ok(Installation { config, data })
     }
 }
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let mut config = args.place.load_config()?;
+    let installation = args.place.installation(session)?;
+    let Installation { mut config, data } = installation.clone();
     if let Some(listen) = args.listen {
         config.listen = listen;
     }
-    let data = args.place.data(session)?;
-    let installation = Installation { config: config.clone(), data: data.clone() };
     let backup =
         move |to: &Path| offline::backup(&installation, to).map(|_| ()).map_err(|error| error.to_string());
     pd_server::run(ServeOptions {
