@@ -177,7 +177,7 @@ fn classify(error: &anyhow::Error) -> (Exit, Option<String>) {
         return (Exit::Usage, None);
     }
     if let Some(error) = error.downcast_ref::<pd_server::Error>() {
-        return (Exit::Failed, error.hint());
+        return (if error.is_of_setup() { Exit::Usage } else { Exit::Failed }, error.hint());
     }
     if let Some(error) = error.downcast_ref::<offline::Error>() {
         return (Exit::Failed, error.hint());

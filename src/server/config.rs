@@ -135,6 +135,11 @@ impl Config {
     pub fn parse(file: &str, text: &str) -> Result<Self, Error> {
         Reader::new(file, text).read(top)
     }
+
+    /// All that the server listens on.
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        std::iter::once(self.listen).chain(self.smtp.listen)
+    }
 }
 
 fn top(top: &mut Section<'_, '_>) -> Config {

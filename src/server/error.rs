@@ -39,14 +39,31 @@ pub enum Error {
     ListenForMail { address: SocketAddr, reason: io::Error },
     #[error("cannot take calls: {0}")]
     Calls(String),
+    #[error("cannot make HTTPS requests: this machine has no root certificates")]
+    NoRootCertificates,
 }
 
 impl Error {
+    /// Whether the configuration, or a file that it names, is wrong, so that another start would fail, too.
+    pub fn is_of_setup(&self) -> bool {
+        matches!(
+            self,
+            Self::Tls(_)
+                | Self::Channel(_)
+                | Self::Calls(_)
+                | Self::NoRootCertificates
+                | Self::Stores(stores::Error::Mixed { .. } | stores::Error::ClusterFile(_))
+        )
+    }
+
     /// What to do about it.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::ListenForMail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
             Self::Calls(_) => None,
+            Self::NoRootCertificates => Some(
+                "install the package `ca-certificates`, or set SSL_CERT_FILE to a file with them".to_owned(),
+            ),
             Self::Listen { reason, .. } if reason.kind() == io::ErrorKind::AddrInUse => Some(
                 "another process listens there; choose another address with --listen, such as 127.0.0.1:0"
                     .into(),

@@ -10,6 +10,7 @@ mod drills;
 mod error;
 pub mod listen;
 pub mod offline;
+pub mod preflight;
 mod serve;
 mod signals;
 mod stages;

@@ -22,7 +22,7 @@ use url::Url;
 
 use super::config::Config;
 use super::stores::{StoreKind, Stores};
-use super::{Error, background};
+use super::{Error, background, preflight};
 use crate::drills::drill_transport;
 use crate::drills::fault_injection::FaultInjector;
 use crate::startup::data_dir::DataDir;
@@ -103,7 +103,7 @@ pub(super) async fn build(
         // Before anything can be sent: the messages of a restored backup may have been sent already.
         epoch.send_replace(Some(epoch::epoch(data_dir, world, &incidents).await?));
     }
-    let transports = Arc::new(Transports::new(&config.deliver, &world.clock)?);
+    let transports = Arc::new(preflight::transports(config, &world.clock)?);
     let state = incidents.state.clone();
     let (sender, sends) = sender::sender(sender::Deps {
         process: world.process,

@@ -212,8 +212,13 @@ fn the_examples_of_gateways_are_valid() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/gateways");
     let files: Vec<_> = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()).collect();
     assert!(files.len() >= 10, "{files:?}");
+    let secret_path = regex::Regex::new(r#""/etc/pd/[^"]*""#).unwrap();
     for file in files {
-        let output = rig.pd(&["config", "check", "--config", file.to_str().unwrap()]);
+        let secret = format!("\"{}\"", rig.secret_file("secret", "0123456789abcdef0123456789abcdef"));
+        let text = fs::read_to_string(&file).unwrap();
+        let text = secret_path.replace_all(&text, secret.as_str());
+        fs::write(rig.home().join("gateway.toml"), &*text).unwrap();
+        let output = rig.pd(&["config", "check", "--config", "gateway.toml"]);
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{}: {said}", file.display());
     }

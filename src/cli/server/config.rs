@@ -20,6 +20,8 @@ pub(crate) struct Args {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// Check a server configuration without starting a server
+    ///
+    /// Also reads the files that it names. As root, it does so with the rights of the data directory's owner.
     #[command(after_long_help = EXAMPLES)]
     Check(InstallationArgs),
     View(View),
@@ -50,6 +52,7 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 fn check(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<Exit> {
     let installation = place.installation(session)?;
     let config = &installation.config;
+    pd_server::preflight::check(&installation)?;
     let name = place
         .config_file()
         .map_or_else(|| "no file, all defaults".to_owned(), |path| path.display().to_string());

@@ -56,21 +56,12 @@ impl DataDir {
             made.map_err(|reason| Error::File { path: path.to_owned(), reason })?;
         }
         let lock = lock(path)?;
-        let layout = read(&at("layout"))?;
-        match layout.as_deref() {
-            None => write(&at("layout"), &LAYOUT.to_string())?,
-            Some(found) if found.parse() == Ok(LAYOUT) => {}
-            Some(found) => {
-                return Err(Error::Layout { path: path.to_owned(), found: found.to_owned() });
-            }
+        let has_layout = has_layout(path)?;
+        let keyring = read_key(path, has_layout)?;
+        if !has_layout {
+            write(&at("layout"), &LAYOUT.to_string())?;
         }
-        let key = at("key");
-        let keyring = match (key.exists(), layout) {
-            (true, _) => Keyring::load(&key)?,
-            (false, None) => Keyring::create(&key, ids)?,
-            (false, Some(_)) if at("pd.db").exists() => return Err(Error::KeyMissing(path.to_owned())),
-            (false, Some(_)) => Keyring::create(&key, ids)?,
-        };
+        let keyring = keyring.map_or_else(|| Keyring::create(&at("key"), ids), Ok)?;
         let node = match (node, read(&at("node"))?) {
             (Some(given), _) => given.to_owned(),
             (None, Some(known)) => known,
@@ -81,6 +72,11 @@ impl DataDir {
             }
         };
         Ok(Self { path: path.to_owned(), node, keyring: Arc::new(keyring), _lock: lock })
+    }
+
+    /// Whether what is in the directory could be opened.
+    pub(crate) fn check(path: &Path) -> Result<(), Error> {
+        read_key(path, has_layout(path)?).map(drop)
     }
 
     /// Makes created and removed entries durable.
@@ -95,6 +91,23 @@ impl DataDir {
 
     pub(crate) fn at(&self, name: impl AsRef<Path>) -> PathBuf {
         self.path.join(name)
+    }
+}
+
+/// `false`: the directory is new.
+fn has_layout(path: &Path) -> Result<bool, Error> {
+    match read(&path.join("layout"))? {
+        Some(found) if found.parse() != Ok(LAYOUT) => Err(Error::Layout { path: path.to_owned(), found }),
+        found => Ok(found.is_some()),
+    }
+}
+
+/// `None`: a key is to be created.
+fn read_key(path: &Path, has_layout: bool) -> Result<Option<Keyring>, Error> {
+    match path.join("key") {
+        key if key.exists() => Ok(Some(Keyring::load(&key)?)),
+        _ if has_layout && path.join("pd.db").exists() => Err(Error::KeyMissing(path.to_owned())),
+        _ => Ok(None),
     }
 }
 

@@ -34,6 +34,9 @@ pub enum Error {
     NotAFile(#[from] NotAFile),
     #[error("{0}")]
     Cluster(String),
+    /// A password or certificate.
+    #[error(transparent)]
+    ClusterFile(pd_store::cassandra::OpenError),
     #[error("{store}: {refused}")]
     Refused { store: String, refused: StoreUnusable },
     /// The marker that says whether a store may be used cannot be read.
@@ -72,11 +75,9 @@ impl Stores {
         shutdown: &CancellationToken,
         controls: bool,
     ) -> Result<Self, Error> {
-        let all = urls.all();
-        let is_file = |url: &StoreUrl| matches!(url, StoreUrl::Sqlite(_));
-        match (all.iter().find(|(_, url)| is_file(url)), all.iter().find(|(_, url)| !is_file(url))) {
-            (Some((file, _)), Some((cluster, _))) => Err(Error::Mixed { file, cluster }),
-            (_, None) => {
+        check_settings(urls)?;
+        match urls.doors {
+            StoreUrl::Sqlite(_) => {
                 let stores = Self::open_files(urls, data, clock, appends)?;
                 for (url, journal) in [
                     (&urls.doors, &stores.doors),
@@ -89,7 +90,7 @@ impl Stores {
                 }
                 Ok(stores)
             }
-            (None, Some(_)) => {
+            StoreUrl::Cassandra(_) => {
                 let by = (Arc::clone(clock), Arc::clone(ids));
                 let clusters = Clusters::open(urls, by, appends, shutdown.clone(), controls).await;
                 let clusters = clusters.map_err(Error::Cluster)?;
@@ -134,6 +135,17 @@ impl Stores {
             archive: Arc::new(archive),
             kind: StoreKind::Files(doors),
         })
+    }
+}
+
+/// Checks what needs no store.
+pub(crate) fn check_settings(urls: &Urls) -> Result<(), Error> {
+    let all = urls.all();
+    let is_file = |url: &StoreUrl| matches!(url, StoreUrl::Sqlite(_));
+    match (all.iter().find(|(_, url)| is_file(url)), all.iter().find(|(_, url)| !is_file(url))) {
+        (Some((file, _)), Some((cluster, _))) => Err(Error::Mixed { file, cluster }),
+        (_, None) => Ok(()),
+        (None, Some(_)) => pd_store::cassandra::check_files(&urls.cassandra).map_err(Error::ClusterFile),
     }
 }
 

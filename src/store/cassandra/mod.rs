@@ -33,5 +33,5 @@ pub use init::{Created, InitError, Replication, default_replication, init};
 pub use node::{Node, NodeInfo, Report, Risk};
 pub use open::Store;
 pub use presence::{Presence, ProcessReport};
-pub use session::{Access, connect};
+pub use session::{Access, check_files, connect};
 pub(crate) use statement::{Columns, column};

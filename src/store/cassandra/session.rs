@@ -85,6 +85,14 @@ fn profile(datacenter: Option<&str>) -> ExecutionProfile {
         .build()
 }
 
+/// Reads the password and the certificates, as a connection would.
+pub fn check_files(cassandra: &Cassandra) -> Result<(), OpenError> {
+    if let Some((_, path)) = &cassandra.login {
+        pd_base::encoding::read_file(path).map_err(|error| file_error(path, error))?;
+    }
+    tls(cassandra).map(drop)
+}
+
 fn tls(cassandra: &Cassandra) -> Result<Option<Arc<rustls::ClientConfig>>, OpenError> {
     let Some(ca) = &cassandra.ca else { return Ok(None) };
     let mut roots = rustls::RootCertStore::empty();

@@ -42,3 +42,51 @@ fn a_server_starts_without_a_home_directory() {
         assert!(said.contains("pd admin token") && !said.contains("first token"), "{said}");
     }
 }
+
+#[test]
+fn the_check_of_a_configuration_fails_as_the_server_would() {
+    let rig = pd_kit::rig::Rig::prepare("");
+    let cluster = "[store]\ndefault = 'cassandra://127.0.0.1/pd'\n";
+    for (environment, config, code, cause) in [
+        ("", "[tls]\ncert = 'no-cert.pem'\nkey = 'no-key.pem'", 2, "no-cert.pem"),
+        (
+            "",
+            "[deliver.email]\nrelays = 'smtp://127.0.0.1'\nfrom = 'a@example.org'\nusername = 'a'\npassword_file = 'no-password'",
+            2,
+            "no-password",
+        ),
+        ("", "[deliver.telegram]\ntoken_file = 'no-token'", 2, "no-token"),
+        (
+            "",
+            &format!("{cluster}[store.cassandra]\nusername = 'a'\npassword_file = 'no-login'"),
+            2,
+            "no-login",
+        ),
+        ("", &format!("{cluster}archive = 'sqlite:a.db'"), 2, "mixes a file"),
+        ("", "[smtp]\nlisten = '192.0.2.1:2525'", 1, "192.0.2.1:2525"),
+        ("SSL_CERT_FILE=/dev/null SSL_CERT_DIR=.", "", 2, "ca-certificates"),
+    ] {
+        std::fs::write(rig.home().join("pd.toml"), config).unwrap();
+        for command in ["config check", "serve --listen 127.0.0.1:0"] {
+            has(
+                &ends(&rig, code, &format!("{environment} pd {command} --config pd.toml --data data")),
+                &[cause],
+            );
+        }
+    }
+    run(&rig, "pd config check --data data; rm data/key");
+    has(&ends(&rig, 1, "pd config check --data data"), &["no key file"]);
+}
+
+#[test]
+fn root_checks_with_the_rights_of_the_servers_user() {
+    if !super::is_root() {
+        return;
+    }
+    let rig = pd_kit::rig::Rig::prepare("");
+    let check = "pd config check --config pd.toml --data data";
+    run(&rig, "chmod 755 .; install -d -o 65534 data; echo 1:a > token; chmod 600 token");
+    run(&rig, r#"printf '[deliver.telegram]\ntoken_file = "token"' > pd.toml"#);
+    has(&ends(&rig, 2, check), &["token", "Permission denied"]);
+    run(&rig, &format!("chown 65534 token; {check}"));
+}

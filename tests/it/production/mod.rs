@@ -38,3 +38,13 @@ fn has(text: &str, parts: &[&str]) {
         assert!(text.contains(part), "no {part:?} in:\n{text}");
     }
 }
+
+/// Says so if a test is left out for want of it.
+#[expect(clippy::print_stderr, reason = "a test that is left out says so")]
+fn is_root() -> bool {
+    let is_root = rustix::process::geteuid().is_root();
+    if !is_root {
+        eprintln!("{}: left out, it needs root", std::thread::current().name().unwrap_or_default());
+    }
+    is_root
+}

@@ -1,0 +1,90 @@
+//! Tries what a start would read and construct, without opening stores or taking the server's ports.
+
+use std::io;
+use std::net::{SocketAddr, TcpListener};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::process::Command;
+use std::sync::Arc;
+
+use pd_base::clock::{SharedClock, SystemClock};
+use pd_channels::twilio::incoming::Calls;
+use pd_channels::{Proxy, Transports};
+use rustix::fs::Access;
+use rustix::process::{Gid, Uid};
+
+use crate::config::Config;
+use crate::listen::tls;
+use crate::offline::Installation;
+use crate::startup::data_dir;
+use crate::{Error, stores};
+
+/// Fails where a start would. Root checks with the rights of the data directory's owner, who runs the server.
+///
+/// # Errors
+/// The first reason why the server would not start.
+pub fn check(installation: &Installation) -> Result<(), Error> {
+    let check = || {
+        become_owner(&installation.data).map_err(Error::Runtime)?;
+        check_data_dir(&installation.data)?;
+        let runtime =
+            tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(Error::Runtime)?;
+        runtime.block_on(async { check_config(&installation.config) })
+    };
+    // Rights are given up for one thread only.
+    std::thread::scope(|scope| {
+        scope.spawn(check).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+/// Reads the files that the configuration names. Needs a runtime.
+pub(crate) fn check_config(config: &Config) -> Result<(), Error> {
+    for files in config.tls.iter().chain(&config.smtp.tls) {
+        tls::load(files)?;
+    }
+    for address in config.addresses().filter(|address| !address.ip().is_unspecified()) {
+        TcpListener::bind(SocketAddr::new(address.ip(), 0))
+            .map_err(|reason| Error::Listen { address, reason })?;
+    }
+    stores::check_settings(&config.store)?;
+    let clock: SharedClock = Arc::new(SystemClock::new());
+    transports(config, &clock)?;
+    config.deliver.twilio.as_ref().map(Calls::new).transpose().map_err(Error::Calls)?;
+    Ok(())
+}
+
+/// Connects the channels. An HTTP client does not say why it cannot be built, so that is found out here.
+pub(crate) fn transports(config: &Config, clock: &SharedClock) -> Result<Transports, Error> {
+    Transports::new(&config.deliver, clock).map_err(|error| match Proxy::default().client_builder().build() {
+        Ok(_) => error.into(),
+        Err(_) => Error::NoRootCertificates,
+    })
+}
+
+fn check_data_dir(data: &Path) -> Result<(), data_dir::Error> {
+    let data = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
+    let existing = data.ancestors().find(|path| path.exists()).unwrap_or(&data);
+    let usable = match existing.is_dir() {
+        true => rustix::fs::access(existing, Access::WRITE_OK | Access::EXEC_OK).map_err(io::Error::from),
+        false => Err(io::ErrorKind::NotADirectory.into()),
+    };
+    usable.map_err(|reason| data_dir::Error::File { path: existing.to_owned(), reason })?;
+    data_dir::DataDir::check(&data)
+}
+
+fn become_owner(data: &Path) -> io::Result<()> {
+    let Some(found) =
+        std::fs::metadata(data).ok().filter(|it| it.uid() != 0 && rustix::process::geteuid().is_root())
+    else {
+        return Ok(());
+    };
+    // Such as `ssl-cert`. Only the system's own lookup knows all of a user's groups.
+    let listed =
+        Command::new("id").args(["-G", &found.uid().to_string()]).output().map(|output| output.stdout);
+    let listed = String::from_utf8_lossy(&listed.unwrap_or_default()).into_owned();
+    let groups: Vec<Gid> =
+        listed.split_whitespace().filter_map(|id| id.parse().ok().map(Gid::from_raw)).collect();
+    rustix::thread::set_thread_groups(&groups)?;
+    rustix::thread::set_thread_gid(Gid::from_raw(found.gid()))?;
+    Ok(rustix::thread::set_thread_uid(Uid::from_raw(found.uid()))?)
+}
