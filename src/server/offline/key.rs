@@ -5,6 +5,7 @@ use pd_base::config::StoreUrl;
 use pd_base::ids::SystemIds;
 use pd_pipeline::keyring::{self, RotationResult};
 
+use super::owner::keeping_owner;
 use super::{Error, Installation};
 
 /// Replaces the installation's key; what the old one sealed can still be opened. If other processes have copies of the
@@ -18,5 +19,5 @@ pub fn rotate_key(of: &Installation, finish: bool) -> Result<RotationResult, Err
         return Err(Error::NoInstallation(path));
     }
     let is_shared = of.config.store.all().iter().any(|(_, url)| matches!(url, StoreUrl::Cassandra(_)));
-    Ok(keyring::rotate(&path, is_shared, finish, SystemClock::new().now(), &SystemIds)?)
+    keeping_owner(of, || Ok(keyring::rotate(&path, is_shared, finish, SystemClock::new().now(), &SystemIds)?))
 }

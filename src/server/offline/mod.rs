@@ -14,6 +14,7 @@ mod init;
 mod journal;
 mod key;
 mod manifest;
+mod owner;
 mod progress;
 mod recover;
 mod restore;

@@ -20,6 +20,7 @@ use pd_store::sqlite::journal::{Options, SqliteStore};
 use serde::de::IgnoredAny;
 use uuid::Uuid;
 
+use super::owner::keeping_owner;
 use super::stores::{self, StoresByRole};
 use super::{Error, Finding, Installation, RESTORED, files};
 
@@ -43,6 +44,10 @@ pub fn recover(of: &Installation, apply: bool) -> Result<Vec<Finding>, Error> {
         let found = stores::block_on(find_mismatches(&journals))?;
         return Ok(found.into_iter().map(|mismatch| mismatch.finding).collect());
     }
+    keeping_owner(of, || correct_cursors(of))
+}
+
+fn correct_cursors(of: &Installation) -> Result<Vec<Finding>, Error> {
     // Opened read-only first: opening for writing would create a missing store.
     drop(stores::open_read_only(of)?);
     let _lock = files::lock(&of.data.join("lock"))?;

@@ -10,6 +10,7 @@ use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::disk;
 
 use super::manifest::Manifest;
+use super::owner::keeping_owner;
 use super::{Error, Installation, RESTORED, Summary, files, stores};
 
 /// Suffixes of the files that belong to a store.
@@ -27,6 +28,10 @@ struct FileRestore {
 /// # Errors
 /// The backup does not fit, a server runs, or files cannot be written; existing data are unchanged.
 pub fn restore(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
+    keeping_owner(of, || replace_files(of, from, replace))
+}
+
+fn replace_files(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
     let manifest = Manifest::verify(from)?;
     let places = destinations(of, from, &manifest)?;
     files::create_dir(&of.data)?;

@@ -1,13 +1,13 @@
 //! Requests an API token from the installation's server, on the same machine, by a file in the data directory.
 
 use std::fs::{self, File, TryLockError};
-use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::Path;
 use std::time::Duration;
 
 use pd_base::disk;
 use pd_base::ids::Ids;
 
+use super::owner::match_owner;
 use super::{Error, Installation, files};
 use crate::{TOKEN_REQUESTS, TokenRequest};
 
@@ -41,7 +41,6 @@ fn request_token(of: &Installation, asked: &TokenRequest) -> Result<TokenState, 
     let text = serde_json::to_vec(asked).map_err(|error| Error::at(&file)(error.into()))?;
     let staged = disk::with_suffix(&file, ".new");
     files::write(&staged, &text)?;
-    // An administrator is often root, and the server is not.
     for made in [&folder, &staged] {
         match_owner(&of.data, made)?;
     }
@@ -51,16 +50,6 @@ fn request_token(of: &Installation, asked: &TokenRequest) -> Result<TokenState, 
         return Ok(TokenState::Pending);
     }
     wait_for_answer(&file)
-}
-
-/// Gives a file the owner of the data directory.
-fn match_owner(data: &Path, path: &Path) -> Result<(), Error> {
-    let (folder, made) =
-        (fs::metadata(data).map_err(Error::at(data))?, fs::metadata(path).map_err(Error::at(path))?);
-    if (folder.uid(), folder.gid()) == (made.uid(), made.gid()) {
-        return Ok(());
-    }
-    chown(path, Some(folder.uid()), Some(folder.gid())).map_err(Error::at(path))
 }
 
 fn is_server_running(data: &Path) -> Result<bool, Error> {

@@ -1,6 +1,7 @@
 //! A server in production, by the real program: its first minutes, its supervisor, its keys, and what it says of itself.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod backups;
 mod first_minutes;
 mod keys;
 mod promise;
