@@ -80,6 +80,7 @@ pub fn sync_dir(path: &Path) -> io::Result<()> {
 /// A file system, as this user sees it.
 pub struct FileSystem {
     pub free_bytes: u64,
+    pub total_bytes: u64,
     /// Whether it is mounted read-only.
     pub read_only: bool,
 }
@@ -90,6 +91,7 @@ impl FileSystem {
         let found = rustix::fs::statvfs(parent_dir(path))?;
         Ok(Self {
             free_bytes: found.f_bavail.saturating_mul(found.f_frsize),
+            total_bytes: found.f_blocks.saturating_mul(found.f_frsize),
             read_only: found.f_flag.contains(StatVfsMountFlags::RDONLY),
         })
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
+use pd_base::time::Timestamp;
 use reqwest::{Response, Url, redirect};
 use serde::Serialize;
 
@@ -39,29 +40,43 @@ impl HttpClient {
         Ok(Self { client, timeout, clock })
     }
 
-    /// Fails unless the response is a success.
-    pub async fn get(&self, url: Url) -> Result<(), Error> {
-        self.done(self.client.get(url)).await
+    /// Fails unless the response is a success. Returns the receiver's time, if it says that.
+    pub async fn get(&self, url: Url) -> Result<Option<Timestamp>, Error> {
+        self.done(self.client.get(url)).await.map(|answer| date(&answer))
+    }
+
+    /// The receiver's time, whatever the status of its response.
+    pub async fn date(&self, url: Url) -> Result<Option<Timestamp>, Error> {
+        self.send(self.client.head(url)).await.map(|answer| date(&answer))
     }
 
     /// Posts JSON. Fails unless the response is a success.
     pub async fn post(&self, url: Url, body: &impl Serialize) -> Result<(), Error> {
         let body = serde_json::to_vec(body).map_err(|error| Error::Http(error.to_string()))?;
         let json = (reqwest::header::CONTENT_TYPE, "application/json");
-        self.done(self.client.post(url).header(json.0, json.1).body(body)).await
+        self.done(self.client.post(url).header(json.0, json.1).body(body)).await.map(drop)
     }
 
-    async fn done(&self, request: reqwest::RequestBuilder) -> Result<(), Error> {
+    async fn done(&self, request: reqwest::RequestBuilder) -> Result<Response, Error> {
+        let answer = self.send(request).await?;
+        if answer.status().is_success() { Ok(answer) } else { Err(Error::Status(answer.status())) }
+    }
+
+    async fn send(&self, request: reqwest::RequestBuilder) -> Result<Response, Error> {
         let answer = within(&*self.clock, self.timeout, request.send()).await;
-        let answer: Response = answer
-            .ok_or(Error::Timeout(self.timeout))?
-            .map_err(|error| Error::Http(causes(&error.without_url())))?;
-        if answer.status().is_success() { Ok(()) } else { Err(Error::Status(answer.status())) }
+        answer.ok_or(Error::Timeout(self.timeout))?.map_err(|error| Error::Http(causes(&error.without_url())))
     }
 }
 
+/// `None` also for a response from a cache, whose date is an old one.
+fn date(answer: &Response) -> Option<Timestamp> {
+    let headers = answer.headers();
+    let is_fresh = headers.get(reqwest::header::AGE).is_none_or(|age| age == "0");
+    Timestamp::parse_rfc2822(headers.get(reqwest::header::DATE).filter(|_| is_fresh)?.to_str().ok()?)
+}
+
 /// The error with its causes.
-pub(super) fn causes(error: &reqwest::Error) -> String {
+pub fn causes(error: &reqwest::Error) -> String {
     let causes = std::iter::successors(Some(error as &dyn std::error::Error), |error| error.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }

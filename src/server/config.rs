@@ -98,6 +98,8 @@ pub struct Watch {
     pub provider_failures: u64,
     /// Maximum deviation of the clock.
     pub clock: Duration,
+    /// A server whose time is trusted; without one, that of the heartbeat.
+    pub clock_url: Option<Url>,
     /// Reported when no more than this many of a store's nodes may still fail.
     pub margin: u32,
     /// How long after its cause has ended an incident of self-monitoring is resolved.
@@ -241,6 +243,7 @@ fn watch(section: &mut Section<'_, '_>, email: bool) -> Watch {
         late: section.text("late", bound).unwrap_or(Duration::from_secs(60)),
         provider_failures: section.integer("provider_failures", 1..=1_000_000).unwrap_or(5),
         clock: section.text("clock", bound).unwrap_or(Duration::from_secs(2)),
+        clock_url: section.text("clock_url", http_url),
         margin: section.integer("margin", 0..=100).and_then(|margin| u32::try_from(margin).ok()).unwrap_or(0),
         resolve_after: section.text("resolve_after", bound).unwrap_or(Duration::from_secs(90)),
         heartbeat: section.text("heartbeat", http_url),

@@ -226,6 +226,8 @@ impl Server {
         doors.spawn(events_task);
         doors.spawn(commands_task);
         disk_space::watch_intake(&stores.kind, config, &world, publish_closed);
+        let outlook = watch::Sender::default();
+        disk_space::watch_outlook(config, &options.data, &world, outlook.clone());
         running.spawn_on(Notify::run(notify_loop), stage_threads);
         let load =
             Load::measure(appends, of_events.clone(), Arc::clone(&world.clock), world.shutdown.clone());
@@ -264,6 +266,7 @@ impl Server {
             peers: peers.subscribe(),
             problem: problem.subscribe(),
             active_fault: faults.active.subscribe(),
+            outlook,
             shutdown: serving.clone(),
         });
         Ok(Self {

@@ -151,6 +151,16 @@ impl EventIntake {
         Ok(dedup_key.to_string())
     }
 
+    /// Stores an event of `pd` about itself, also while senders are refused: the reserve of the disk is there for it, and
+    /// its one caller sends one at a time.
+    pub async fn accept_own(&self, body: &[u8]) -> Result<(), RejectReason> {
+        let (parsed, rewritten) = door::read(body, None, false).map_err(invalid)?;
+        let body = rewritten.as_deref().unwrap_or(body);
+        let (head, _) = self.head(&parsed, None, None, body.len());
+        self.store(parsed.routing_key.map(|key| self.sender(key)), &head, body).await?;
+        Ok(())
+    }
+
     /// The head of an event, and its dedup key.
     pub(super) fn head(
         &self,

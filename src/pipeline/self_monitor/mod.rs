@@ -1,5 +1,6 @@
-//! `pd` monitors itself: overdue work, failing providers, a store without margin and a wrong clock open incidents of
-//! the service `pd`; a heartbeat is sent while all is well; and a process that cannot append alerts its contacts
+//! `pd` monitors itself: overdue work, failing providers, a store without margin, a wrong clock and a bad
+//! [`outlook`] open incidents of the service `pd`;
+//! a heartbeat is sent while all is well; and a process that cannot append alerts its contacts
 //! directly.
 //!
 //! Problems are sent as events through the process's own door, with one dedup key each, so that several processes share
@@ -12,6 +13,7 @@
 
 pub(crate) mod heartbeat_sender;
 pub mod outage_detector;
+pub mod outlook;
 pub mod rules;
 
 use std::sync::Arc;

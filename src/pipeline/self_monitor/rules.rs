@@ -10,6 +10,9 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
+use pd_domain::event::Severity;
+
+use super::outlook::{Condition, Outlook};
 
 /// How long a problem must last before it is reported.
 const REPORT_DELAY: Duration = Duration::from_secs(5);
@@ -57,6 +60,7 @@ pub struct HealthSample {
     /// Why nothing can be stored at present; `None`: it can, as far as is known.
     pub failing: Option<String>,
     pub store: StoreHealth,
+    pub outlook: Outlook,
 }
 
 /// Health of a store with several nodes; unknown for a single file.
@@ -74,6 +78,7 @@ pub enum Action {
     Trigger {
         key: String,
         summary: String,
+        severity: Severity,
     },
     Resolve {
         key: String,
@@ -91,14 +96,16 @@ impl Action {
     }
 }
 
-/// The state of one possible problem.
-#[derive(Clone, PartialEq, Eq, Debug)]
-struct ProblemState {
-    key: String,
-    /// The summary, if it is a problem.
-    summary: Option<String>,
-    /// Whether it is certainly solved; between the two limits nothing changes.
-    is_solved: bool,
+/// One possible problem, with its dedup key.
+type Reading = (String, Condition);
+
+/// Between the two limits nothing changes.
+fn condition(problem: Option<String>, is_solved: bool) -> Condition {
+    match problem {
+        Some(summary) => Condition::Problem(Severity::Critical, summary),
+        None if is_solved => Condition::Good,
+        None => Condition::Marginal,
+    }
 }
 
 /// Turns health samples into events.
@@ -131,7 +138,7 @@ impl ProblemTracker {
         seen: &HealthSample,
         open: &dyn Fn(&str) -> Option<Timestamp>,
     ) -> Vec<Action> {
-        let readings = self.problem_states(now, seen);
+        let readings = self.readings(now, wall, seen);
         let mut actions: Vec<_> =
             readings.iter().filter_map(|reading| self.decide(now, wall, reading, open)).collect();
         // A process that sends nothing would not notice that it could again.
@@ -163,72 +170,72 @@ impl ProblemTracker {
         &mut self,
         now: Duration,
         wall: Timestamp,
-        reading: &ProblemState,
+        (key, condition): &Reading,
         open: &dyn Fn(&str) -> Option<Timestamp>,
     ) -> Option<Action> {
-        let ProblemState { key, summary: bad, is_solved: over } = reading;
         let last = open(key);
-        if let Some(summary) = bad {
+        if let Condition::Problem(severity, summary) = condition {
             let since = *self.problem_since.entry(key.clone()).or_insert(now);
             let kept_alive = last.is_some_and(|at| wall.since(at) < self.lease());
             let sustained = now.saturating_sub(since) >= REPORT_DELAY;
             let say = sustained && !kept_alive && self.due(key, now);
-            return say.then(|| Action::Trigger { key: key.clone(), summary: summary.clone() });
+            return say.then(|| Action::Trigger {
+                key: key.clone(),
+                summary: summary.clone(),
+                severity: *severity,
+            });
         }
         self.problem_since.remove(key);
         let run_out = last.is_some_and(|at| wall.since(at) >= self.bounds.resolve_after);
-        (*over && run_out && self.due(key, now)).then(|| Action::Resolve { key: key.clone() })
+        (*condition == Condition::Good && run_out && self.due(key, now))
+            .then(|| Action::Resolve { key: key.clone() })
     }
 
-    fn problem_states(&mut self, now: Duration, seen: &HealthSample) -> Vec<ProblemState> {
+    fn readings(&mut self, now: Duration, wall: Timestamp, seen: &HealthSample) -> Vec<Reading> {
         let bounds = self.bounds;
         let mut readings: Vec<_> =
             seen.stages.iter().map(|(stage, age)| overdue_stage(stage, *age, bounds.overdue_after)).collect();
         for (channel, taken, failed) in &seen.providers {
             readings.push(self.provider(now, *channel, *taken, *failed));
         }
-        readings.extend(seen.relays.iter().map(|(relay, problem)| ProblemState {
-            key: format!("pd/relay/{relay}"),
-            summary: problem.as_ref().map(|problem| format!("a mail relay rejects mail from pd: {problem}")),
-            is_solved: problem.is_none(),
+        readings.extend(seen.relays.iter().map(|(relay, problem)| {
+            let summary =
+                problem.as_ref().map(|problem| format!("a mail relay rejects mail from pd: {problem}"));
+            (format!("pd/relay/{relay}"), condition(summary, true))
         }));
-        readings.extend(seen.blocked_providers.iter().map(|(provider, problem)| ProblemState {
-            key: format!("pd/blocked/{provider}"),
-            summary: problem.as_ref().map(|problem| format!("{provider} does not send messages: {problem}")),
-            is_solved: problem.is_none(),
+        readings.extend(seen.blocked_providers.iter().map(|(provider, problem)| {
+            let summary =
+                problem.as_ref().map(|problem| format!("{provider} does not send messages: {problem}"));
+            (format!("pd/blocked/{provider}"), condition(summary, true))
         }));
         let disabled = &seen.disabled_subscribers;
-        readings.push(ProblemState {
-            key: "pd/subscribers".into(),
-            summary: (!disabled.is_empty()).then(|| {
-                format!("too many events were refused, so none are sent for a day: {}", disabled.join(", "))
-            }),
-            is_solved: disabled.is_empty(),
+        let summary = (!disabled.is_empty()).then(|| {
+            format!("too many events were refused, so none are sent for a day: {}", disabled.join(", "))
         });
+        readings.push(("pd/subscribers".into(), condition(summary, true)));
         if let Some(margin) = seen.store.margin {
-            let bad = margin <= bounds.margin;
             let summary = match margin {
                 0 => "the store works, but will fail if one more of its nodes does".to_owned(),
                 more => format!("only {more} more of the store's nodes may fail"),
             };
-            readings.push(ProblemState {
-                key: "pd/store-margin".into(),
-                summary: bad.then_some(summary),
-                is_solved: !bad,
-            });
+            readings.push((
+                "pd/store-margin".into(),
+                condition((margin <= bounds.margin).then_some(summary), true),
+            ));
         }
-        if let Some(skew) = seen.store.skew {
-            let summary = format!("the clock of {} is {:.1} s off", self.node, skew.as_secs_f64());
-            readings.push(ProblemState {
-                key: format!("pd/clock/{}", self.node),
-                summary: (skew >= bounds.clock).then_some(summary),
-                is_solved: skew < bounds.clock / 2,
-            });
+        let node = &self.node;
+        if let Some(skew) = seen.store.skew.max(seen.outlook.clock_error) {
+            let summary = format!("the clock of {node} is {:.1} s off", skew.as_secs_f64());
+            let state = condition((skew >= bounds.clock).then_some(summary), skew < bounds.clock / 2);
+            readings.push((format!("pd/clock/{node}"), state));
         }
+        readings.extend(
+            seen.outlook.conditions(node, wall).map(|(name, state)| (format!("pd/{name}/{node}"), state)),
+        );
         readings
     }
 
-    fn provider(&mut self, now: Duration, channel: Channel, taken: u64, failed: u64) -> ProblemState {
+    fn provider(&mut self, now: Duration, channel: Channel, taken: u64, failed: u64) -> Reading {
         let provider = self.providers.entry(channel).or_insert_with(|| Provider::new(taken, failed));
         let (taken, failed) = provider.recent(now, taken, failed);
         let bound = self.bounds.provider_failures;
@@ -236,11 +243,8 @@ impl ProblemTracker {
         let name = channel.spec().label.to_lowercase();
         let summary =
             format!("{name} does not get through: {failed} failures and {taken} successes in 5 minutes");
-        ProblemState {
-            key: format!("pd/provider/{name}"),
-            summary: bad.then_some(summary),
-            is_solved: failed * 2 < bound || provider.streak >= RECOVERY_SUCCESSES,
-        }
+        let is_solved = failed * 2 < bound || provider.streak >= RECOVERY_SUCCESSES;
+        (format!("pd/provider/{name}"), condition(bad.then_some(summary), is_solved))
     }
 }
 
@@ -279,13 +283,9 @@ impl Provider {
     }
 }
 
-fn overdue_stage(stage: &str, age: Duration, bound: Duration) -> ProblemState {
+fn overdue_stage(stage: &str, age: Duration, bound: Duration) -> Reading {
     let summary = format!("the stage {stage} is {} s behind", age.as_secs());
-    ProblemState {
-        key: format!("pd/late/{stage}"),
-        summary: (age >= bound).then_some(summary),
-        is_solved: age < bound / 2,
-    }
+    (format!("pd/late/{stage}"), condition((age >= bound).then_some(summary), age < bound / 2))
 }
 
 #[cfg(test)]

@@ -55,7 +55,7 @@ impl Server {
 
     /// Starts self-monitoring, until the shutdown.
     pub(super) fn start_self_monitor(&self, config: &Config) -> Result<(), Error> {
-        let host = LocalMonitorHost::new(
+        let host = Arc::new(LocalMonitorHost::new(
             config.watch.clone(),
             &config.deliver.proxy,
             self.sources.transports.email.clone(),
@@ -63,9 +63,9 @@ impl Server {
             Arc::clone(self.sender.metrics()),
             self.events.clone(),
             self.store_health.clone(),
-        )?;
+        )?);
         let monitor = SelfMonitor {
-            host: Arc::new(host),
+            host: Arc::clone(&host) as _,
             clock: Arc::clone(&self.world.clock),
             ids: Arc::clone(&self.world.ids),
             settings: local_monitor_host::settings(&config.watch, &self.data_dir.node),
@@ -73,6 +73,9 @@ impl Server {
             shutdown: self.serving.clone(),
         };
         tokio::spawn(monitor.run());
+        tokio::spawn(
+            self.serving.clone().run_until_cancelled_owned(async move { host.compare_clock().await }),
+        );
         Ok(())
     }
 }

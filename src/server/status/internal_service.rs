@@ -81,7 +81,7 @@ pub(crate) async fn send_event(
     }
 }
 
-fn event(routing_key: RoutingKey, dedup_key: &str, trigger: Option<&Trigger<'_>>) -> Value {
+pub(crate) fn event(routing_key: RoutingKey, dedup_key: &str, trigger: Option<&Trigger<'_>>) -> Value {
     let action = if trigger.is_some() { "trigger" } else { "resolve" };
     let mut event = json!({ "routing_key": routing_key, "event_action": action, "dedup_key": dedup_key });
     if let Some(Trigger { summary, node, severity, class }) = trigger {

@@ -22,7 +22,7 @@ use pd_pipeline::notify::metrics::Metrics;
 use pd_pipeline::notify::transport::Outcome;
 use pd_pipeline::self_monitor::outage_detector::OutageAlert;
 use pd_pipeline::self_monitor::rules::{Action, Bounds, HealthSample, StoreHealth};
-use pd_pipeline::self_monitor::{AlertDelivery, MonitorHost, Settings};
+use pd_pipeline::self_monitor::{AlertDelivery, MonitorHost, Settings, outlook};
 use serde_json::json;
 use tokio::sync::watch;
 
@@ -32,7 +32,7 @@ use crate::{Error, config};
 
 /// Name of the service for incidents about `pd` itself.
 const SERVICE: &str = "pd";
-const DESCRIPTION: &str = "pd itself: late work, failing providers, its store and its clock. \
+const DESCRIPTION: &str = "pd itself: late work, failing providers, its store, disk, backups, certificate and clock. \
     Disable this service to hear nothing of it.";
 
 /// How long creating the service may delay the start.
@@ -40,6 +40,9 @@ const CREATE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of subscribers that one incident names.
 const SUBSCRIBERS_MAX: usize = 10;
+
+const CLOCK_CHECK_EVERY: Duration = Duration::from_secs(15 * 60);
+const JUMP_CHECK_EVERY: Duration = Duration::from_secs(2);
 
 /// Timeout of a heartbeat and of an outage alert.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -123,6 +126,35 @@ impl LocalMonitorHost {
         Ok(Self { sources, messages, events, store_health, http, email, settings })
     }
 
+    /// Compares the clock with that of `[watch] clock_url`, for ever: regularly, and soon after it has jumped.
+    pub(crate) async fn compare_clock(&self) {
+        let (Some(url), clock) = (&self.settings.clock_url, &self.sources.clock) else { return };
+        loop {
+            let asked = clock.now();
+            match self.http.date(url.clone()).await {
+                Ok(Some(date)) => self.note_date(asked, Some(date)),
+                Ok(None) => tracing::warn!("the answer of `clock_url` has no date, or is from a cache"),
+                Err(error) => tracing::warn!(%error, "cannot compare the clock"),
+            }
+            let is_off = self.sources.outlook.borrow().clock_error >= Some(self.settings.clock);
+            let (wall, began) = (clock.now(), clock.monotonic());
+            loop {
+                clock.sleep(JUMP_CHECK_EVERY).await;
+                let passed = clock.monotonic().saturating_sub(began);
+                let (expected, now) = (wall.plus(passed), clock.now());
+                let has_jumped = now.since(expected).max(expected.since(now)) >= self.settings.clock;
+                if has_jumped || passed >= if is_off { CLOCK_CHECK_EVERY / 10 } else { CLOCK_CHECK_EVERY } {
+                    break;
+                }
+            }
+        }
+    }
+
+    fn note_date(&self, asked: Timestamp, date: Option<Timestamp>) {
+        let error = date.map(|date| outlook::clock_error(asked, self.sources.clock.now(), date));
+        self.sources.outlook.send_modify(|outlook| outlook.clock_error = error);
+    }
+
     async fn send_email(&self, call: &OutageAlert) -> Option<AlertDelivery> {
         let (email, to) = (self.email.as_ref()?, self.settings.contact_email.as_ref()?);
         let id = format!("blind.{}.{}", self.sources.process, call.at.as_millis());
@@ -196,6 +228,7 @@ impl MonitorHost for LocalMonitorHost {
             disabled_subscribers: disabled.take(SUBSCRIBERS_MAX).map(label).collect(),
             failing,
             store: *self.store_health.borrow(),
+            outlook: self.sources.outlook.borrow().clone(),
         }
     }
 
@@ -219,22 +252,34 @@ impl MonitorHost for LocalMonitorHost {
                     .routing_key
             };
             let trigger = match action {
-                Action::Trigger { summary, .. } => Some(Trigger {
+                Action::Trigger { summary, severity, key: _ } => Some(Trigger {
                     summary,
                     node: &self.sources.node,
-                    severity: "critical",
+                    severity: severity.as_str(),
                     class: "self-watch",
                 }),
                 Action::Resolve { .. } | Action::Probe => None,
             };
-            internal_service::send_event(&self.events, key, action.key(), trigger.as_ref()).await
+            // The reserve is not for probes, and a closed door finds out by itself when it can open.
+            if let Some(reason) =
+                self.sources.intake_problem.borrow().clone().filter(|_| *action == Action::Probe)
+            {
+                return Err(reason);
+            }
+            let body = internal_service::event(key, action.key(), trigger.as_ref()).to_string();
+            self.events.accept_own(body.as_bytes()).await.map_err(|refusal| refusal.text())
         })
     }
 
     fn send_heartbeat(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async move {
             let Some(url) = self.settings.heartbeat.clone() else { return Ok(()) };
-            self.http.get(url).await.map_err(|error| error.to_string())
+            let asked = self.sources.clock.now();
+            let date = self.http.get(url).await.map_err(|error| error.to_string())?;
+            if self.settings.clock_url.is_none() {
+                self.note_date(asked, date);
+            }
+            Ok(())
         })
     }
 

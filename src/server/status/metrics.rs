@@ -137,6 +137,7 @@ impl Collector for StatusCollector {
         family(&mut encoder, "messages", "Messages that this process tried to send.", self.sent())?;
         self.load(&process, &mut encoder)?;
         self.promise(&state, &mut encoder)?;
+        self.outlook(&mut encoder)?;
         family(
             &mut encoder,
             "store_commits",
@@ -147,6 +148,45 @@ impl Collector for StatusCollector {
 }
 
 impl StatusCollector {
+    /// Each is absent where there is nothing to measure.
+    fn outlook(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let outlook = self.sources.outlook.borrow().clone();
+        let seconds = |at: Timestamp| at.since(Timestamp::EPOCH).as_secs_f64();
+        let (disk, backups) = (outlook.disk, outlook.backups.as_ref());
+        let first_end =
+            outlook.certificates.iter().map(|it| it.validity.map_or(Timestamp::EPOCH, |it| it.end)).min();
+        for (name, help, value) in [
+            (
+                "disk_free_bytes",
+                "Free space of the fullest disk with a store.",
+                disk.map(|it| it.free as f64),
+            ),
+            (
+                "disk_reserve_bytes",
+                "Free space below which events are refused.",
+                disk.map(|it| it.reserve as f64),
+            ),
+            (
+                "backup_last_success_timestamp_seconds",
+                "Time of the latest good backup; 0 if there is none.",
+                backups.map(|it| it.latest_at.map_or(0.0, seconds)),
+            ),
+            (
+                "certificate_expiry_timestamp_seconds",
+                "When the first of the server's certificates ends; 0 if one is missing.",
+                first_end.map(seconds),
+            ),
+            (
+                "clock_error_seconds",
+                "How far the clock is at least from that of the machine it is compared with.",
+                outlook.clock_error.map(|error| error.as_secs_f64()),
+            ),
+        ] {
+            family(encoder, name, help, value.map(|value| (Labels::new(), ConstGauge::new(value))))?;
+        }
+        Ok(())
+    }
+
     /// The figures of `pd report promise`.
     fn promise(&self, state: &State, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let by_result = |counts: [(&str, u64); 2]| {

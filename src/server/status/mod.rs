@@ -21,6 +21,7 @@ use pd_pipeline::drill::plan::InjectedFault;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Statuses};
+use pd_pipeline::self_monitor::outlook::{Condition, Outlook};
 use pd_pipeline::stage::{self, Handle, WorkKind};
 use pd_wire::status::{Health, Job, OVERDUE_SECONDS, Process, ProcessReport, Stage, Store, StoreNode};
 use tokio::sync::watch;
@@ -55,6 +56,8 @@ pub(super) struct StatusSources {
     pub(super) problem: watch::Receiver<Option<String>>,
     /// The fault that a drill injects at present.
     pub(super) active_fault: watch::Receiver<Option<InjectedFault>>,
+    /// Each part is kept up to date by the task that it is about.
+    pub(super) outlook: watch::Sender<Outlook>,
     pub(super) shutdown: CancellationToken,
 }
 
@@ -98,6 +101,11 @@ impl StatusSources {
         hints.extend(peers::namesake_hint(&self.peers.borrow(), &self.node));
         hints.extend(self.load.connections.hint(self.clock.monotonic()));
         hints.extend(self.failed_jobs());
+        for (_, condition) in self.outlook.borrow().conditions(&self.node, now) {
+            if let Condition::Problem(_, summary) = condition {
+                hints.push(summary);
+            }
+        }
         hints.extend(self.incidents.status.borrow().blocked.clone());
         hints.extend(self.notify.status.borrow().blocked.clone());
         Process {

@@ -1,10 +1,13 @@
 //! Stops intake before the disk is full, because the rest is reserved for the stages, and while it takes no writes.
 
+use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::clock::SharedClock;
 use pd_base::disk;
+use pd_pipeline::self_monitor::outlook::{Disk, DiskTrend, Outlook};
 use pd_pipeline::stage::ProcessEnv;
 use pd_store::journal::Error;
 use pd_store::sqlite::journal::{Space, SqliteStore};
@@ -17,6 +20,7 @@ use crate::config::Config;
 /// Interval between checks of the free space. At a gigabyte a second the reserve of 256 MiB would be gone in between;
 /// SQLite then refuses by itself.
 const EVERY: Duration = Duration::from_millis(500);
+const OUTLOOK_EVERY: Duration = Duration::from_secs(2);
 
 /// Publishes why no events are accepted at present, depending on the kind of the doors' store.
 pub(crate) fn watch_intake(
@@ -35,6 +39,35 @@ pub(crate) fn watch_intake(
             tokio::spawn(clusters::watch_doors(clusters.clone(), publish, shutdown));
         }
     }
+}
+
+/// Keeps the outlook of the fullest disk with a store up to date.
+pub(crate) fn watch_outlook(
+    config: &Config,
+    data: &Path,
+    world: &ProcessEnv,
+    outlook: watch::Sender<Outlook>,
+) {
+    let files: BTreeSet<_> =
+        config.store.all().iter().filter_map(|(_, url)| super::journal_path(url, data).ok()).collect();
+    let (reserve, clock) = (config.limits.free_disk_bytes, Arc::clone(&world.clock));
+    tokio::spawn(world.shutdown.clone().run_until_cancelled_owned(async move {
+        let mut trend = DiskTrend::default();
+        while !files.is_empty() {
+            let fullest = files
+                .iter()
+                .filter_map(|file| disk::FileSystem::of(file).ok())
+                .min_by_key(|it| it.free_bytes);
+            let disk = fullest.map(|it| Disk {
+                free: it.free_bytes,
+                total: it.total_bytes,
+                reserve,
+                lost_per_hour: trend.lost_per_hour(clock.monotonic(), it.free_bytes),
+            });
+            outlook.send_modify(|outlook| outlook.disk = disk);
+            clock.sleep(OUTLOOK_EVERY).await;
+        }
+    }));
 }
 
 /// Publishes why no events are accepted at present: less than `reserve` bytes are free, or the disk takes no writes.

@@ -48,7 +48,8 @@ impl Fixture {
 
     fn one_incident_per_key(&self, incidents: &[Value], sent: &[SentEvent]) {
         let mut count: BTreeMap<&str, usize> = BTreeMap::new();
-        for incident in incidents {
+        // The server tells of a full disk by events of its own.
+        for incident in incidents.iter().filter(|incident| !key(incident).starts_with("pd/disk")) {
             *count.entry(key(incident)).or_default() += 1;
         }
         let twice: Vec<_> = count.iter().filter(|(_, count)| **count > 1).collect();

@@ -4,6 +4,7 @@
 mod backups;
 mod first_minutes;
 mod keys;
+mod own_incidents;
 mod promise;
 
 use std::time::Duration;
@@ -48,4 +49,17 @@ fn is_root() -> bool {
         eprintln!("{}: left out, it needs root", std::thread::current().name().unwrap_or_default());
     }
     is_root
+}
+
+/// Waits for an incident of the service `pd` with this status and this in its title; returns the title.
+fn own_incident(rig: &Rig, status: &str, part: &str) -> String {
+    let mut found = None;
+    rig.wait_until(&format!("an incident with {part:?} is {status}"), LIMIT, || {
+        let incidents = rig.list(&format!("/incidents?statuses[]={status}&date_range=all"), "incidents");
+        let mut titles =
+            incidents.iter().filter(|it| it["service"]["summary"] == "pd").map(|it| it["title"].to_string());
+        found = titles.find(|title| title.contains(part));
+        found.is_some()
+    });
+    found.unwrap()
 }

@@ -29,6 +29,6 @@ pub fn examine(path: &Path) -> Result<Examined, OpenError> {
         Err(OpenError::Damaged { reason, .. }) => Some(reason),
         found => found?,
     };
-    let FileSystem { free_bytes: disk_free, read_only } = FileSystem::of(path).map_err(io)?;
+    let FileSystem { free_bytes: disk_free, read_only, .. } = FileSystem::of(path).map_err(io)?;
     Ok(Examined { bytes, damage, disk_free, read_only })
 }

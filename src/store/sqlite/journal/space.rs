@@ -33,7 +33,7 @@ impl SqliteStore {
     /// The same if `reusable` bytes are free inside the file: while nothing is committed, only the rest changes.
     pub fn space_with(&self, reusable: u64) -> Result<Space, Error> {
         let found = FileSystem::of(&self.path);
-        let FileSystem { free_bytes: disk_free, read_only } =
+        let FileSystem { free_bytes: disk_free, read_only, .. } =
             found.map_err(|error| Error::unavailable(error, FailureKind::NotDone))?;
         Ok(Space { disk_free, read_only, reusable })
     }

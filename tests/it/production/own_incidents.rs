@@ -1,0 +1,55 @@
+//! What a server reports of its disk and its clock, and two servers that watch each other.
+
+use std::time::Duration;
+
+use pd_kit::doubles::http;
+use pd_kit::rig::Rig;
+
+use super::{LIMIT, has, own_incident, run, start};
+
+#[test]
+fn a_full_disk_reaches_a_person_although_senders_are_refused() {
+    let webhooks = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n";
+    let (mut rig, phone) = (start(webhooks), http::Server::start());
+    run(&rig, &format!("pd user contact add me webhook {}; pd user rule add me webhook", phone.url()));
+    assert_eq!(rig.term(), Some(0));
+    rig.configure(&format!("{webhooks}[limits]\nfree_disk = \"1000000GiB\"\n"));
+    rig.keep_address();
+    rig.spawn();
+    let has_rung = || phone.requests().iter().any(|it| String::from_utf8_lossy(&it.body).contains("is full"));
+    rig.wait_until("the telephone rings", LIMIT, has_rung);
+    assert_eq!(rig.trigger("refused").status, 503);
+    has(
+        &String::from_utf8_lossy(&rig.get("/metrics").body),
+        &["\npd_disk_free_bytes", "\npd_disk_reserve_bytes"],
+    );
+    rig.ok(&["ack", "1"]);
+}
+
+#[test]
+fn a_clock_that_jumps_away_from_another_is_an_incident() {
+    let other = start("");
+    let mut rig = Rig::prepare(&format!("[watch]\nclock_url = \"{}\"\n", other.url()));
+    rig.control_clock();
+    rig.up();
+    let metrics = || String::from_utf8_lossy(&rig.get("/metrics").body).into_owned();
+    rig.wait_until("the clocks agree", LIMIT, || metrics().contains("\npd_clock_error_seconds{} 0"));
+    rig.advance_clock(Duration::from_secs(600));
+    has(&own_incident(&rig, "triggered", "the clock of"), &["is 59"]);
+}
+
+#[test]
+fn a_server_that_is_gone_is_an_incident_of_the_other() {
+    let watcher = start("");
+    let url = run(&watcher, "pd heartbeat create pd-2 --service pd --period 10s --grace 1s --jq .url");
+    let mut watched = start(&format!(
+        "[watch]\nheartbeat = \"{}\"\nheartbeat_every = \"1s\"\n",
+        url.lines().next().unwrap()
+    ));
+    let status = || watcher.list("/heartbeats", "heartbeats").remove(0)["status"].take();
+    watcher.wait_until("the first ping", LIMIT, || status() == "up");
+    watched.kill9();
+    own_incident(&watcher, "triggered", "pd-2");
+    watched.up();
+    watcher.wait_until("it is back", LIMIT, || status() == "up");
+}
