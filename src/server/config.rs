@@ -6,8 +6,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use pd_base::config::{Error, Reader, Section, Stores, http_url, mailbox, path, size, stores, url, within};
+use pd_base::config::{
+    Error, Reader, Section, StoreUrl, Stores, http_url, mailbox, path, size, stores, url, within,
+};
 use pd_base::encoding;
+use pd_base::time::parse_time_of_day;
+use pd_base::zone::Zone;
 use url::Url;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -36,6 +40,8 @@ pub struct Config {
     pub retention: Retention,
     pub limits: Limits,
     pub watch: Watch,
+    /// `None`: the server makes no backups.
+    pub backup: Option<Backup>,
     /// Whether users who are on call together see each other's contact data.
     pub on_call_contacts: bool,
 }
@@ -69,6 +75,16 @@ pub struct Retention {
     pub archive: Duration,
     /// For journal entries that every reader has processed.
     pub journal: Duration,
+}
+
+/// Daily backups.
+#[derive(Clone, Debug)]
+pub struct Backup {
+    pub dir: PathBuf,
+    pub at: jiff::civil::Time,
+    pub time_zone: Zone,
+    /// So many of the newest are kept.
+    pub keep: usize,
 }
 
 /// Limits of the load; beyond them, clients are told to try again later.
@@ -159,6 +175,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
     let retention = retention(&mut top.section("retention"));
     let limits = limits(&mut top.section("limits"));
     let watch = watch(&mut top.section("watch"), deliver.email.is_some());
+    let backup = backup(&mut top.section("backup"), &store);
     let listen = listen.unwrap_or(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), DEFAULT_PORT));
     let mut privacy = top.section("privacy");
     let on_call_contacts = privacy.boolean("on_call_contacts").unwrap_or(false);
@@ -177,6 +194,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
         retention,
         limits,
         watch,
+        backup,
         on_call_contacts,
     }
 }
@@ -258,6 +276,31 @@ fn watch(section: &mut Section<'_, '_>, email: bool) -> Watch {
         section.report_key("contact_email", "`contact_email` needs a relay for e-mail", hint);
     }
     watch
+}
+
+fn backup(section: &mut Section<'_, '_>, stores: &Stores) -> Option<Backup> {
+    let dir = section.text("dir", absolute_path);
+    let at = section.text("at", time_of_day).unwrap_or(jiff::civil::Time::constant(3, 30, 0, 0));
+    let time_zone = section.text("time_zone", |name| {
+        Zone::named(name).ok_or_else(|| "expected a time zone, such as \"Europe/Berlin\"".to_owned())
+    });
+    let keep = section.integer("keep", 1..=10_000).and_then(|keep| usize::try_from(keep).ok()).unwrap_or(7);
+    section.finish();
+    if section.is_present() && !section.has("dir") {
+        section.report_key("dir", "[backup] has no `dir`", "expected the directory for the backups");
+    }
+    if section.is_present() && matches!(stores.incidents, StoreUrl::Cassandra(_)) {
+        let hint = "back a cluster up with Cassandra's own snapshots, and remove [backup]";
+        section.report_key("dir", "[backup] is for stores in files", hint);
+    }
+    let time_zone = time_zone.unwrap_or_else(|| Zone::from(jiff::tz::TimeZone::system()));
+    Some(Backup { dir: dir?, at, time_zone, keep })
+}
+
+fn time_of_day(text: &str) -> Result<jiff::civil::Time, String> {
+    let seconds =
+        parse_time_of_day(text).ok_or_else(|| "expected a time of day, such as \"03:30\"".to_owned())?;
+    Ok(jiff::civil::Time::midnight().wrapping_add(Duration::from_secs(seconds.into())))
 }
 
 fn listen(text: &str) -> Result<SocketAddr, String> {

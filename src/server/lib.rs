@@ -5,6 +5,7 @@
 
 mod adapters;
 mod background;
+mod backups;
 pub mod config;
 mod drills;
 mod error;

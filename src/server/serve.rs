@@ -5,6 +5,7 @@ mod forwarding;
 mod polling;
 mod reporting;
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,6 +38,7 @@ use super::status::StatusSources;
 use super::stores::{StoreKind, Stores};
 use super::{Error, ServeOptions, background, terminal};
 use crate::adapters::latest_state::LocalReplicas;
+use crate::backups::BackupJob;
 use crate::drills::fault_injection::FaultInjector;
 use crate::drills::local_drill_host;
 use crate::listen::mail_listener::MailListener;
@@ -93,6 +95,7 @@ pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle
     let router = server.start_endpoints(&options.config, mail)?;
     server.start_self_monitor(&options.config)?;
     server.start_forwarding(&options.config);
+    server.start_backups(&options.data);
     let (serving, publish_tls) = (server.serving.clone(), certificate.as_ref().map(|(send, _)| send.clone()));
     let listening = tokio::spawn(
         Listener {
@@ -267,6 +270,7 @@ impl Server {
             problem: problem.subscribe(),
             active_fault: faults.active.subscribe(),
             outlook,
+            config: watch::Sender::new(Arc::new(config.clone())),
             shutdown: serving.clone(),
         });
         Ok(Self {
@@ -340,6 +344,18 @@ impl Server {
             problem: self.problem.clone(),
         };
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(startup.run()));
+    }
+
+    fn start_backups(&self, data: &Path) {
+        let job = BackupJob {
+            config: self.sources.config.subscribe(),
+            data: data.to_owned(),
+            incidents: self.incidents.state.clone(),
+            outlook: self.sources.outlook.clone(),
+            clock: Arc::clone(&self.world.clock),
+            ids: Arc::clone(&self.world.ids),
+        };
+        tokio::spawn(self.serving.clone().run_until_cancelled_owned(job.run()));
     }
 
     /// Starts the task that runs drills, until the shutdown.

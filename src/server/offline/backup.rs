@@ -4,6 +4,7 @@
 //! cursor is checked against its journal; if an entry was written in between, the stores are opened again. The archive
 //! is copied last: the journals refer to it, never the reverse.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use pd_base::clock::{Clock as _, SystemClock};
@@ -11,7 +12,7 @@ use pd_base::disk;
 
 use super::manifest::{self, BackupFile, Manifest};
 use super::stores::{self, StoresByRole};
-use super::{Error, Installation, Summary, files, recover};
+use super::{Error, Installation, Summary, files, progress, recover, verify};
 
 /// Attempts to open the stores so that their cursors match. More do not help: then the installation itself needs `pd
 /// recover`.
@@ -32,6 +33,21 @@ pub fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
         drop(std::fs::remove_dir_all(to));
     }
     made
+}
+
+/// A backup that leaves the disk's reserve alone, and that was opened afterwards. If it fails, `to` is removed again.
+pub(crate) fn checked_backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
+    let (place, device) = (disk::parent_dir(to), |path: &Path| path.metadata().map(|it| it.dev()).ok());
+    files::create_dir(place)?;
+    let reserve = if device(place) == device(&of.data) { of.config.limits.free_disk_bytes } else { 0 };
+    let free = disk::FileSystem::of(to).map_err(Error::at(place))?.free_bytes;
+    let needed = progress::backup_progress(of, to).1.saturating_add(reserve);
+    if free < needed {
+        return Err(Error::NoRoom { path: place.to_owned(), free, needed });
+    }
+    let summary = backup(of, to)?;
+    verify::verify(to).inspect_err(|_| drop(std::fs::remove_dir_all(to)))?;
+    Ok(summary)
 }
 
 fn copy_all(of: &Installation, to: &Path) -> Result<Summary, Error> {

@@ -9,8 +9,8 @@ use pd_store::{cassandra, journal};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("cannot use {}: {source}", path.display())]
-    File { path: PathBuf, source: io::Error },
+    #[error("cannot use {}: {reason}", path.display())]
+    File { path: PathBuf, reason: io::Error },
     #[error("no installation found: {} does not exist", .0.display())]
     NoInstallation(PathBuf),
     #[error("{} already exists", .0.display())]
@@ -34,6 +34,8 @@ pub enum Error {
     /// Not a backup, or an incomplete one.
     #[error("{} is not a complete backup: {reason}", path.display())]
     NotABackup { path: PathBuf, reason: String },
+    #[error("{} has {} MiB free, and a backup needs {} MiB", path.display(), free >> 20, needed.div_ceil(1 << 20))]
+    NoRoom { path: PathBuf, free: u64, needed: u64 },
     #[error("the backup does not match [store]: {0}")]
     StoresDiffer(String),
     #[error("there is no journal `{0}`")]
@@ -87,6 +89,9 @@ impl Error {
             }
             Self::NotABackup { .. } => "give the directory that `pd backup` created, or an older backup",
             Self::StoresDiffer(_) => "configure [store] as it was, with one file for each of the backup's",
+            Self::NoRoom { .. } => {
+                "free some space; on the disk of the data, `[limits] free_disk` must stay free, too"
+            }
             Self::NoJournal(_) => "`pd journal` without a name lists them",
             Self::Truncated { first, .. } => return Some(format!("start with `--from {first}`")),
             Self::NoAnswer(_) => {
@@ -120,6 +125,6 @@ impl Error {
 
     /// For `map_err`: an I/O error at `path`.
     pub(super) fn at(path: &Path) -> impl FnOnce(io::Error) -> Self {
-        move |source| Self::File { path: path.to_owned(), source }
+        move |reason| Self::File { path: path.to_owned(), reason }
     }
 }

@@ -22,7 +22,7 @@ pub(super) fn lock(path: &Path) -> Result<File, Error> {
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => Err(Error::InUse(path.to_owned())),
-        Err(TryLockError::Error(source)) => Err(Error::File { path: path.to_owned(), source }),
+        Err(TryLockError::Error(reason)) => Err(Error::File { path: path.to_owned(), reason }),
     }
 }
 
@@ -73,6 +73,6 @@ pub(super) fn rename_if_exists(from: &Path, to: &Path) -> Result<bool, Error> {
     match fs::rename(from, to) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound && !from.exists() => Ok(false),
-        Err(source) => Err(Error::File { path: from.to_owned(), source }),
+        Err(reason) => Err(Error::File { path: from.to_owned(), reason }),
     }
 }

@@ -20,12 +20,14 @@ mod recover;
 mod restore;
 mod stores;
 mod token_request;
+mod verify;
 
 use std::path::PathBuf;
 
 use serde::Serialize;
 
 pub use backup::backup;
+pub(crate) use backup::checked_backup;
 pub use check::{Check, CheckStatus, check};
 pub use compare_tokens::{TokenChanges, compare_tokens, revoke_tokens};
 pub use copy::{MoveRequest, MoveSummary, Phase, Progress, ProgressCallback, copy};

@@ -29,7 +29,7 @@ const READ_BYTES: usize = 4 << 20;
 /// A stage that has stopped.
 pub(super) struct Mismatch {
     reader: JournalName,
-    finding: Finding,
+    pub(super) finding: Finding,
     /// The source and the corrected cursor; `None` if recovery cannot help.
     cursor: Option<(JournalName, Cursor)>,
 }

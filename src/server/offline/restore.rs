@@ -113,7 +113,7 @@ fn rename_all(moves: &[(PathBuf, PathBuf)]) -> Result<(), Error> {
                     tracing::error!(%error, "cannot move a replaced file back");
                 }
             }
-            return Err(Error::File { path: from.clone(), source: error });
+            return Err(Error::File { path: from.clone(), reason: error });
         }
     }
     Ok(())

@@ -58,7 +58,7 @@ fn is_server_running(data: &Path) -> Result<bool, Error> {
     match lock.try_lock_shared() {
         Ok(()) => Ok(false),
         Err(TryLockError::WouldBlock) => Ok(true),
-        Err(TryLockError::Error(source)) => Err(Error::File { path, source }),
+        Err(TryLockError::Error(reason)) => Err(Error::File { path, reason }),
     }
 }
 

@@ -51,7 +51,7 @@ impl Startup {
             return;
         }
         let state = Arc::clone(&self.incidents.state.borrow());
-        if !has_matching_keys(&self.data_dir, &state) {
+        if !has_matching_keys(&self.data_dir.keyring, &state) {
             let key = self.data_dir.at("key");
             return self.report_problem(format!(
                 "the key file {} does not open what this installation has sealed: copy the `key` file of a working node, \
@@ -131,9 +131,9 @@ async fn wait_until_installed(incidents: &Handle<Incidents>) -> bool {
 }
 
 /// Whether this node has the keys that all users' data are sealed with. There are two while a key is replaced.
-fn has_matching_keys(data_dir: &DataDir, state: &State) -> bool {
+pub(crate) fn has_matching_keys(keyring: &keyring::Keyring, state: &State) -> bool {
     let is_strange = |user: &Arc<User>| {
-        matches!(data_dir.keyring.open(&user.key, &user.email), Err(keyring::Error::OtherKey { .. }))
+        matches!(keyring.open(&user.key, &user.email), Err(keyring::Error::OtherKey { .. }))
     };
     !state.users.values().any(is_strange)
 }

@@ -28,6 +28,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::stores::StoreKind;
+use crate::config::Config;
 use crate::startup::file_permissions::PrivateFiles;
 use crate::status::load::Load;
 use crate::stores::clusters::Cluster;
@@ -58,6 +59,8 @@ pub(super) struct StatusSources {
     pub(super) active_fault: watch::Receiver<Option<InjectedFault>>,
     /// Each part is kept up to date by the task that it is about.
     pub(super) outlook: watch::Sender<Outlook>,
+    /// In force.
+    pub(super) config: watch::Sender<Arc<Config>>,
     pub(super) shutdown: CancellationToken,
 }
 

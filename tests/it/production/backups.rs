@@ -1,6 +1,10 @@
 //! Backups that happen, and restores.
 
-use super::{has, run, start};
+use std::time::Duration;
+
+use pd_kit::rig::Rig;
+
+use super::{LIMIT, has, own_incident, run, start};
 
 #[test]
 fn what_root_writes_for_the_server_belongs_to_the_owner_of_its_data() {
@@ -19,4 +23,45 @@ fn what_root_writes_for_the_server_belongs_to_the_owner_of_its_data() {
         assert_eq!(owners, "65534:65534\n", "{command}");
     }
     has(&run(&rig, "ls new"), &["key", "pd.db"]);
+}
+
+#[test]
+fn a_backup_comes_each_day_and_a_bad_one_is_an_incident_that_costs_no_good_one() {
+    let mut rig = Rig::prepare("");
+    let dir = rig.home().join("backups");
+    let foreign = dir.join("pd-20200101T033000Z-000000");
+    rig.configure(&format!("[backup]\ndir = \"{}\"\nkeep = 2\n", dir.display()));
+    rig.control_clock();
+    rig.up();
+    let names = |rig: &Rig| {
+        run(rig, "ls backups 2> /dev/null | grep -v 000000 || true")
+            .lines()
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    };
+    let next = |rig: &Rig, known: &[String]| {
+        rig.wait_until("a new backup", LIMIT, || names(rig).last() != known.last() && names(rig).len() <= 2);
+        names(rig)
+    };
+    let first = next(&rig, &[]);
+    std::fs::create_dir(&foreign).unwrap();
+    assert_eq!(rig.trigger("in the backup").status, 202);
+    rig.advance_clock(Duration::from_secs(25 * 3600));
+    let second = next(&rig, &first);
+    rig.advance_clock(Duration::from_secs(25 * 3600));
+    let third = next(&rig, &second);
+    assert_eq!((second.len(), &third[0], foreign.exists()), (2, &second[1], true));
+    assert_eq!(run(&rig, "find backups -name '*.db-*'"), "", "the check has left files");
+
+    let other = start("");
+    std::fs::copy(other.data().join("key"), rig.data().join("key")).unwrap();
+    rig.advance_clock(Duration::from_secs(25 * 3600));
+    has(&own_incident(&rig, "triggered", "the backup of"), &["key file does not open"]);
+    assert_eq!(names(&rig), third);
+
+    // The disk is lost.
+    rig.kill9();
+    run(&rig, &format!("rm -r data; pd restore --data data --keep-tokens backups/{}", third[1]));
+    rig.up();
+    has(&rig.ok(&["list"]), &["in the backup"]);
 }

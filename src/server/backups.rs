@@ -1,0 +1,178 @@
+//! `[backup]`: makes a checked backup each day, and removes the oldest ones.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::civil::{DateTime, Time};
+use pd_base::backoff::Backoff;
+use pd_base::clock::SharedClock;
+use pd_base::disk;
+use pd_base::ids::SharedIds;
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+use pd_domain::incidents::state::State;
+use pd_pipeline::self_monitor::outlook::{Backups, Outlook};
+use tokio::sync::watch;
+
+use crate::config::{Backup, Config};
+use crate::offline::{self, Installation};
+
+/// The wall clock may jump, so it is read again and again instead of sleeping until the time.
+const CHECK_EVERY: Duration = Duration::from_secs(2);
+const RETRY_FIRST: Duration = Duration::from_secs(60);
+const RETRY_MAX: Duration = Duration::from_secs(60 * 60);
+const NAME_TIME: &str = "%Y%m%dT%H%M%SZ";
+
+pub(crate) struct BackupJob {
+    /// In force.
+    pub(crate) config: watch::Receiver<Arc<Config>>,
+    pub(crate) data: PathBuf,
+    pub(crate) incidents: watch::Receiver<Arc<State>>,
+    pub(crate) outlook: watch::Sender<Outlook>,
+    pub(crate) clock: SharedClock,
+    pub(crate) ids: SharedIds,
+}
+
+impl BackupJob {
+    /// Begins again whenever the configuration is read, so that a correction is tried at once.
+    pub(crate) async fn run(mut self) {
+        let founded = self.incidents.wait_for(|state| state.account.is_some()).await;
+        let Some(founded_at) = founded.ok().and_then(|state| state.account.as_ref().map(|it| it.founded_at))
+        else {
+            return;
+        };
+        loop {
+            let config = Arc::clone(&self.config.borrow_and_update());
+            match &config.backup {
+                Some(settings) => self.keep_up(&config, settings, founded_at).await,
+                None => self.outlook.send_modify(|outlook| outlook.backups = None),
+            }
+            if self.config.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Returns when there is a new configuration.
+    async fn keep_up(&self, config: &Config, settings: &Backup, founded_at: Timestamp) {
+        let place = Place::new(&settings.dir, founded_at);
+        let publish =
+            |backups: &Backups| self.outlook.send_modify(|outlook| outlook.backups = Some(backups.clone()));
+        let (listed, now) = (place.clone(), self.clock.now());
+        let (own, others) = tokio::task::spawn_blocking(move || listed.list()).await.unwrap_or_default();
+        // One from the future was made by a wrong clock.
+        let latest_at = own.into_iter().rfind(|at| *at <= now);
+        // After a lost disk, the empty installation that waits for its restore must not have the newest backup.
+        let not_before = (others > 0).then_some(founded_at);
+        let mut backups = Backups { latest_at, ..Backups::default() };
+        let (mut backoff, mut retry_at) = (Backoff::new(RETRY_FIRST, RETRY_MAX), Duration::ZERO);
+        publish(&backups);
+        while !self.config.has_changed().unwrap_or(true) {
+            let now = self.clock.now();
+            let last = backups.latest_at.filter(|at| *at <= now).or(not_before);
+            if last < Some(last_due(settings.at, &settings.time_zone, now))
+                && self.clock.monotonic() >= retry_at
+            {
+                backups.tried_since.get_or_insert(now);
+                publish(&backups);
+                let installation = Installation { config: config.clone(), data: self.data.clone() };
+                let (place, keep) = (place.clone(), settings.keep);
+                let made = tokio::task::spawn_blocking(move || place.add(&installation, now, keep)).await;
+                match made.unwrap_or_else(|error| Err(error.to_string())) {
+                    Ok(path) => {
+                        tracing::info!(path = %path.display(), "backup made and checked");
+                        backups = Backups { latest_at: Some(now), ..Backups::default() };
+                        backoff.reset();
+                    }
+                    Err(reason) => {
+                        tracing::error!(reason, "backup failed");
+                        backups.failure = Some(reason);
+                        retry_at = self.clock.monotonic() + RETRY_FIRST + backoff.next_pause(&*self.ids);
+                    }
+                }
+                publish(&backups);
+            }
+            self.clock.sleep(CHECK_EVERY).await;
+        }
+    }
+}
+
+/// The latest moment, up to now, at which the clocks of the zone showed this time.
+fn last_due(at: Time, zone: &Zone, now: Timestamp) -> Timestamp {
+    let today = zone.civil(now).date();
+    let due = zone.instant(today.to_datetime(at));
+    if due <= now { due } else { zone.instant(today.yesterday().unwrap_or(today).to_datetime(at)) }
+}
+
+/// The backups of one installation in a directory: `pd-20270105T033000Z-3fa2b1`.
+#[derive(Clone)]
+struct Place {
+    dir: PathBuf,
+    /// Tells installations apart, so that none removes the backups of another.
+    suffix: String,
+}
+
+impl Place {
+    fn new(dir: &Path, founded_at: Timestamp) -> Self {
+        Self { dir: dir.to_owned(), suffix: format!("{:06x}", founded_at.as_millis() & 0xff_ffff) }
+    }
+
+    fn path(&self, at: Timestamp) -> PathBuf {
+        self.dir.join(format!("pd-{}-{}", Zone::utc().civil(at).strftime(NAME_TIME), self.suffix))
+    }
+
+    /// The times of its backups in order, and the number of other installations' backups.
+    fn list(&self) -> (Vec<Timestamp>, usize) {
+        let (mut own, mut others) = (Vec::new(), 0);
+        for entry in fs::read_dir(&self.dir).into_iter().flatten().flatten() {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let Some((time, suffix)) = name.strip_prefix("pd-").and_then(|rest| rest.split_once('-')) else {
+                continue;
+            };
+            match DateTime::strptime(NAME_TIME, time) {
+                Ok(time) if suffix == self.suffix => own.push(Zone::utc().instant(time)),
+                Ok(_) => others += 1,
+                Err(_) => {}
+            }
+        }
+        own.sort_unstable();
+        (own, others)
+    }
+
+    /// A backup gets its name once it is checked, and only then are older ones removed. Blocks.
+    fn add(&self, of: &Installation, now: Timestamp, keep: usize) -> Result<PathBuf, String> {
+        let (partial, path) = (self.dir.join(format!(".partial-{}", self.suffix)), self.path(now));
+        let failed = |path: &Path, error: std::io::Error| format!("{}: {error}", path.display());
+        drop(fs::remove_dir_all(&partial));
+        offline::checked_backup(of, &partial).map_err(|error| error.to_string())?;
+        fs::rename(&partial, &path)
+            .and_then(|()| disk::sync_dir(&self.dir))
+            .map_err(|error| failed(&path, error))?;
+        for old in self.list().0.into_iter().filter(|at| *at <= now).rev().skip(keep) {
+            fs::remove_dir_all(self.path(old)).map_err(|error| failed(&self.path(old), error))?;
+        }
+        Ok(path)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    #[test]
+    fn a_backup_is_due_once_a_day_also_when_the_clocks_change() {
+        let (at, berlin) = (Time::constant(2, 30, 0, 0), Zone::named("Europe/Berlin").unwrap());
+        for (now, due) in [
+            ("2027-01-05T01:29:59Z", "2027-01-04T01:30:00Z"),
+            ("2027-01-05T01:30:00Z", "2027-01-05T01:30:00Z"),
+            ("2027-03-28T12:00:00Z", "2027-03-28T01:00:00Z"),
+            ("2027-10-31T01:45:00Z", "2027-10-31T00:30:00Z"),
+        ] {
+            assert_eq!(last_due(at, &berlin, Timestamp::parse(now).unwrap()).to_iso(), due, "{now}");
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Opens a backup as a restored server would.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use pd_pipeline::compiled::CompiledStage as _;
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::keyring::Keyring;
+use pd_store::sqlite::journal::{ReadOnlyStore, examine};
+
+use super::manifest::Manifest;
+use super::stores::{StoresByRole, block_on};
+use super::{Error, recover};
+use crate::startup::has_matching_keys;
+
+/// Checks the files of a backup, loads both stages from it, and opens its users' data with its key.
+pub(crate) fn verify(backup: &Path) -> Result<(), Error> {
+    let bad = |reason: String| Error::NotABackup { path: backup.to_owned(), reason };
+    let manifest = Manifest::verify(backup)?;
+    let mut journals = Vec::new();
+    for file in manifest.files.iter().filter(|file| file.holds != ["key"]) {
+        let path = backup.join(&file.name);
+        if let Some(damage) = examine(&path)?.damage {
+            return Err(bad(format!("{}: {damage}", file.name)));
+        }
+        if file.holds != ["archive"] {
+            journals.push((Arc::new(ReadOnlyStore::open(&path)?), file.holds.clone()));
+        }
+    }
+    let journals = StoresByRole::new(&journals);
+    if let Some(mismatch) = block_on(recover::find_mismatches(&journals))?.first() {
+        return Err(bad(mismatch.finding.problem.clone()));
+    }
+    let state = block_on(async { Ok(Incidents::load(&*journals.incidents).await?) })?.state;
+    if !has_matching_keys(&Keyring::load(&backup.join("key"))?, &state) {
+        return Err(bad("its key file does not open its users' data".to_owned()));
+    }
+    // SQLite makes them to read, and only a writer takes them away.
+    for file in &manifest.files {
+        for suffix in ["-wal", "-shm"] {
+            drop(std::fs::remove_file(backup.join(format!("{}{suffix}", file.name))));
+        }
+    }
+    Ok(())
+}
