@@ -1,17 +1,21 @@
 //! `pd backup`: backs up an installation.
 
+use std::io::IsTerminal as _;
 use std::path::PathBuf;
 
 use pd_server::offline;
 
 use super::serve::InstallationArgs;
-use crate::error::Exit;
+use crate::error::{CliError, Exit};
 use crate::session::Session;
 
 const EXAMPLES: &str = "\
 Examples:
   $ pd backup /var/backups/pd-2026-01-05
-  $ pd backup --data /var/lib/pd /mnt/pd -o json";
+  $ pd backup --data /var/lib/pd /mnt/pd -o json
+
+  As a tar stream:
+  $ pd backup - > pd.tar";
 
 /// Back up an installation
 ///
@@ -19,7 +23,7 @@ Examples:
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Directory to create; it must not exist
+    /// Directory to create; it must not exist. `-` writes a checked backup as a tar stream
     #[arg(value_name = "DIR")]
     to: PathBuf,
     #[command(flatten)]
@@ -28,6 +32,17 @@ pub(crate) struct Args {
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let installation = args.place.installation(session)?;
+    if args.to.as_os_str() == "-" {
+        if std::io::stdout().is_terminal() {
+            anyhow::bail!(CliError::usage(
+                "a backup is not written to a terminal",
+                "pipe it, or name a directory"
+            ));
+        }
+        session.out.restrict_file();
+        offline::write_stream(&installation, &mut std::io::BufWriter::new(std::io::stdout().lock()))?;
+        return Ok(Exit::Ok);
+    }
     let look = || offline::backup_progress(&installation, &args.to);
     let bar = session.out.progress();
     let summary = bar.poll("copying", look, || offline::backup(&installation, &args.to))?;

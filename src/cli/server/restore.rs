@@ -1,8 +1,10 @@
 //! `pd restore`: restores a backup.
 
+use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use anyhow::Context as _;
 use pd_client::names::shorten;
 use pd_server::offline::{self, Token, TokenChanges};
 
@@ -14,7 +16,8 @@ use crate::session::Session;
 const EXAMPLES: &str = "\
 Examples:
   $ pd restore /var/backups/pd-2026-01-05
-  $ pd restore --replace --data /var/lib/pd /mnt/pd";
+  $ pd restore --replace --data /var/lib/pd /mnt/pd
+  $ pd restore pd.tar";
 
 /// Restore a backup
 ///
@@ -26,7 +29,7 @@ Examples:
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
-    /// Directory that `pd backup` created
+    /// Directory that `pd backup` created, or its stream: a file, or `-`
     #[arg(value_name = "DIR")]
     from: PathBuf,
     /// Replace existing data
@@ -46,13 +49,22 @@ const LISTED_MAX: usize = 20;
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let installation = args.place.installation(session)?;
-    let tokens = offline::compare_tokens(&installation, &args.from)?;
+    let staged = if args.from.as_os_str() == "-" {
+        Some(offline::read_stream(&installation, &mut std::io::stdin().lock())?)
+    } else if args.from.is_file() {
+        let mut file =
+            File::open(&args.from).with_context(|| format!("cannot read {}", args.from.display()))?;
+        Some(offline::read_stream(&installation, &mut file)?)
+    } else {
+        None
+    };
+    let from = staged.as_ref().map_or(&*args.from, offline::Staged::path);
+    let tokens = offline::compare_tokens(&installation, from)?;
     let ended = confirm_revocation(session, &tokens, &args)?;
     offline::revoke_tokens(&installation, if ended { &tokens.restored } else { &[] })?;
-    let look = || offline::restore_progress(&installation, &args.from);
+    let look = || offline::restore_progress(&installation, from);
     let bar = session.out.progress();
-    let summary =
-        bar.poll("restoring", look, || offline::restore(&installation, &args.from, args.replace))?;
+    let summary = bar.poll("restoring", look, || offline::restore(&installation, from, args.replace))?;
     drop(bar);
     let now = session.now();
     session.out.object(

@@ -36,6 +36,8 @@ pub enum Error {
     NotABackup { path: PathBuf, reason: String },
     #[error("{} has {} MiB free, and a backup needs {} MiB", path.display(), free >> 20, needed.div_ceil(1 << 20))]
     NoRoom { path: PathBuf, free: u64, needed: u64 },
+    #[error("the stream of the backup failed: {0}")]
+    Stream(String),
     #[error("the backup does not match [store]: {0}")]
     StoresDiffer(String),
     #[error("there is no journal `{0}`")]
@@ -105,6 +107,7 @@ impl Error {
             Self::ProcessesRunning { .. } => "stop these processes and wait a minute, or use `--force`",
             Self::File { .. }
             | Self::TokenRefused(_)
+            | Self::Stream(_)
             | Self::Unusable { .. }
             | Self::CopyDiffers(_)
             | Self::Cluster(_)

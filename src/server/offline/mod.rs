@@ -19,6 +19,7 @@ mod progress;
 mod recover;
 mod restore;
 mod stores;
+mod stream;
 mod token_request;
 mod verify;
 
@@ -38,6 +39,7 @@ pub use key::rotate_key;
 pub use progress::{backup_progress, restore_progress};
 pub use recover::recover;
 pub use restore::restore;
+pub use stream::{Staged, read_stream, write_stream};
 pub use token_request::{ANSWER_TIMEOUT, TokenState, create_token};
 
 use crate::config::Config;

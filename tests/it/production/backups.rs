@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pd_kit::rig::Rig;
 
-use super::{LIMIT, has, own_incident, run, start};
+use super::{LIMIT, ends, has, own_incident, run, start};
 
 #[test]
 fn what_root_writes_for_the_server_belongs_to_the_owner_of_its_data() {
@@ -64,4 +64,27 @@ fn a_backup_comes_each_day_and_a_bad_one_is_an_incident_that_costs_no_good_one()
     run(&rig, &format!("rm -r data; pd restore --data data --keep-tokens backups/{}", third[1]));
     rig.up();
     has(&rig.ok(&["list"]), &["in the backup"]);
+}
+
+#[test]
+fn a_backup_goes_through_a_pipe_whole_or_fails() {
+    let mut rig = start("");
+    assert_eq!(rig.trigger("in the stream").status, 202);
+    has(
+        &run(&rig, "pd backup --data data - > pd.tar; tar -tf pd.tar; stat -c %a pd.tar"),
+        &["backup.json\n", "key\n", "600"],
+    );
+    has(
+        &ends(&rig, 1, "pd backup --data data - | head -c 1 > /dev/null"),
+        &["the stream of the backup failed"],
+    );
+    rig.kill9();
+    ends(&rig, 1, "pd restore --data data --replace - < <(head -c 20000 pd.tar)");
+    run(&rig, "test -e data/pd.db; test ! -e data/backup-stream; pd restore --data from-file pd.tar");
+    run(
+        &rig,
+        "rm -r data; cat pd.tar | pd restore --data data --keep-tokens -; test ! -e data/backup-stream",
+    );
+    rig.up();
+    rig.wait_until("the event is back", LIMIT, || rig.ok(&["list"]).contains("in the stream"));
 }
