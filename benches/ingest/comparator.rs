@@ -87,9 +87,9 @@ pub(crate) fn run(file: Option<PathBuf>) {
             Some(file) => Router::new().route("/v2/enqueue", post(row)).with_state(rows(&file)),
         };
         Listener {
-            listener,
+            sockets: vec![listen::Socket { listener, tls: None }],
+            has_successor: false,
             router,
-            tls: None,
             connections: 10_000,
             client_timeout: std::time::Duration::from_secs(20),
             counts: Arc::default(),

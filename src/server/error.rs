@@ -41,6 +41,8 @@ pub enum Error {
     Calls(String),
     #[error("cannot make HTTPS requests: this machine has no root certificates")]
     NoRootCertificates,
+    #[error("systemd has passed a socket on {0}, and no configured address has its port")]
+    UnwantedSocket(SocketAddr),
 }
 
 impl Error {
@@ -52,6 +54,7 @@ impl Error {
                 | Self::Channel(_)
                 | Self::Calls(_)
                 | Self::NoRootCertificates
+                | Self::UnwantedSocket(_)
                 | Self::Stores(stores::Error::Mixed { .. } | stores::Error::ClusterFile(_))
         )
     }
@@ -61,6 +64,9 @@ impl Error {
         match self {
             Self::ListenForMail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
             Self::Calls(_) => None,
+            Self::UnwantedSocket(_) => {
+                Some("give `ListenStream` in the socket's unit the port of `listen`".to_owned())
+            }
             Self::NoRootCertificates => Some(
                 "install the package `ca-certificates`, or set SSL_CERT_FILE to a file with them".to_owned(),
             ),

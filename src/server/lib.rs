@@ -18,11 +18,13 @@ mod stages;
 mod startup;
 mod status;
 mod stores;
+mod systemd;
 mod terminal;
 
 use std::path::PathBuf;
 
 use crate::startup::file_limit;
+use crate::systemd::sockets::Sockets;
 
 pub use crate::startup::epoch::RESTORED;
 pub use crate::startup::format_upgrade::Backup;
@@ -77,6 +79,7 @@ pub fn run(options: ServeOptions) -> Result<(), Error> {
     limits.connections = file_limit::connections_max(limits.connections);
     // Streams of changes stay open, and must leave connections for events.
     limits.streams = limits.streams.min(limits.connections.div_ceil(2));
+    let sockets = Sockets::receive(&options.config.addresses().collect::<Vec<_>>())?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().map_err(Error::Runtime)?;
     // The rules compute for milliseconds at a time. On threads of their own they do not delay responses.
     let stages = tokio::runtime::Builder::new_multi_thread()
@@ -85,7 +88,7 @@ pub fn run(options: ServeOptions) -> Result<(), Error> {
         .enable_all()
         .build()
         .map_err(Error::Runtime)?;
-    let served = runtime.block_on(serve::serve(options, stages.handle()));
+    let served = runtime.block_on(serve::serve(options, sockets, stages.handle()));
     // Whatever still runs was cancelled and waited for; it must not delay the exit.
     runtime.shutdown_background();
     stages.shutdown_background();

@@ -30,7 +30,7 @@ use url::Url;
 use uuid::Uuid;
 
 use super::config::Config;
-use super::listen::{self, Listener};
+use super::listen::{self, Listener, Socket};
 use super::signals::{SignalAction, Signals};
 use super::stages::{self, StageDeps, Stages};
 use super::startup::{self, Startup};
@@ -51,6 +51,9 @@ use crate::status::load::Load;
 use crate::status::local_monitor_host;
 use crate::stores::append_timings::AppendTimings;
 use crate::stores::disk_space;
+use crate::systemd::sockets::Sockets;
+use crate::systemd::watchdog::Loops;
+use crate::systemd::{self, NotifyState};
 
 /// How long messages that are being sent may take after the shutdown.
 const SEND_DRAIN: Duration = Duration::from_secs(45);
@@ -58,7 +61,11 @@ const SEND_DRAIN: Duration = Duration::from_secs(45);
 const STAGE_DRAIN: Duration = Duration::from_secs(10);
 
 /// Serves until a signal ends it. The stages run on the runtime `stages`.
-pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle) -> Result<(), Error> {
+pub(super) async fn serve(
+    options: ServeOptions,
+    mut sockets: Sockets,
+    stages: &tokio::runtime::Handle,
+) -> Result<(), Error> {
     let faults = FaultInjector::new(Offset::default());
     faults.clock.set(options.clock_offset);
     let clock: SharedClock = Arc::new(SystemClock::with_offset(faults.clock.clone()));
@@ -69,9 +76,10 @@ pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle
     // Bound first: a second server fails before it touches anything. Connections that arrive now wait in the system's
     // queue.
     let address = options.config.listen;
-    let listener = listen::bind(address).await.map_err(|reason| Error::Listen { address, reason })?;
-    let address = listener.local_addr().map_err(|reason| Error::Listen { address, reason })?;
-    let mail = MailListener::bind(&options.config).await?;
+    let listeners =
+        sockets.listen(address, &*clock).await.map_err(|reason| Error::Listen { address, reason })?;
+    let address = listeners[0].local_addr().map_err(|reason| Error::Listen { address, reason })?;
+    let mail = MailListener::bind(&options.config, &mut sockets, &*clock).await?;
     let url = listen::base_url(&options.config, address);
 
     let shutdown = CancellationToken::new();
@@ -97,19 +105,28 @@ pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle
     server.start_forwarding(&options.config);
     server.start_backups(&options.data);
     let (serving, publish_tls) = (server.serving.clone(), certificate.as_ref().map(|(send, _)| send.clone()));
+    let tls = certificate.map(|(_, receive)| receive);
     let listening = tokio::spawn(
-        Listener {
-            listener,
-            router,
-            tls: certificate.map(|(_, receive)| receive),
-            connections: usize::try_from(options.config.limits.connections).unwrap_or(usize::MAX >> 4),
-            client_timeout: options.config.limits.client_timeout,
-            counts: Arc::clone(&server.sources.load.connections),
-            clock: Arc::clone(&server.world.clock),
-            shutdown: serving.clone(),
-        }
-        .run(),
+        server.loops.watch(
+            "listener",
+            Listener {
+                sockets: listeners
+                    .into_iter()
+                    .map(|listener| Socket { listener, tls: tls.clone() })
+                    .collect(),
+                has_successor: sockets.outlive_process(),
+                router,
+                connections: usize::try_from(options.config.limits.connections).unwrap_or(usize::MAX >> 4),
+                client_timeout: options.config.limits.client_timeout,
+                counts: Arc::clone(&server.sources.load.connections),
+                clock: Arc::clone(&server.world.clock),
+                shutdown: serving.clone(),
+            }
+            .run(),
+        ),
     );
+    tokio::spawn(server.loops.clone().feed_watchdog());
+    systemd::notify(NotifyState::Ready);
     terminal::print_line(&format!(
         "pd {} listening on {}",
         env!("CARGO_PKG_VERSION"),
@@ -130,6 +147,7 @@ pub(super) async fn serve(options: ServeOptions, stages: &tokio::runtime::Handle
             }
         }
     }
+    systemd::notify(NotifyState::Stopping);
     tracing::info!("draining; a second signal ends at once");
     tokio::select! {
         biased;
@@ -171,6 +189,7 @@ struct Server {
     problem: watch::Sender<Option<String>>,
     peers: watch::Sender<Arc<Vec<ProcessReport>>>,
     faults: FaultInjector,
+    loops: Loops,
 }
 
 impl Server {
@@ -187,6 +206,7 @@ impl Server {
         let (serving, sending) = (CancellationToken::new(), CancellationToken::new());
         let data_dir = Arc::new(data_dir);
         let mut running = JoinSet::new();
+        let loops = Loops::new(sd_notify::watchdog_enabled(), Arc::clone(&world.clock));
         let deps = StageDeps {
             config,
             data_dir: &data_dir,
@@ -195,6 +215,7 @@ impl Server {
             url: &url,
             threads: stage_threads,
             faults: &faults,
+            loops: &loops,
         };
         let Stages { incidents, notify, notify_loop, wakeup, sender, sends, epoch, store_health, transports } =
             stages::build(&deps, &mut running).await?;
@@ -226,12 +247,12 @@ impl Server {
         let (events, events_task) = Writer::events(deps.clone(), door, of_events.clone());
         let (commands, commands_task) = Writer::commands(deps.clone(), door, of_commands.clone());
         let mut doors = JoinSet::new();
-        doors.spawn(events_task);
-        doors.spawn(commands_task);
+        doors.spawn(loops.watch("events", events_task));
+        doors.spawn(loops.watch("commands", commands_task));
         disk_space::watch_intake(&stores.kind, config, &world, publish_closed);
         let outlook = watch::Sender::default();
         disk_space::watch_outlook(config, &options.data, &world, outlook.clone());
-        running.spawn_on(Notify::run(notify_loop), stage_threads);
+        running.spawn_on(loops.watch("notify", Notify::run(notify_loop)), stage_threads);
         let load =
             Load::measure(appends, of_events.clone(), Arc::clone(&world.clock), world.shutdown.clone());
         let (work, heartbeat, job_statuses) = background::background_jobs(
@@ -246,7 +267,7 @@ impl Server {
             work.await;
             Ok(())
         });
-        let sends = tokio::spawn(sends.run(notify.local.clone(), sending.clone()));
+        let sends = tokio::spawn(loops.watch("sending", sends.run(notify.local.clone(), sending.clone())));
         let commands = CommandIntake::new(deps.clone(), commands, of_commands);
         let events = EventIntake::new(deps, events, of_events, limits)
             .storing_twice(faults.duplicate_events.subscribe());
@@ -292,10 +313,10 @@ impl Server {
             stages: running,
             epoch,
             store_health,
-
             problem,
             peers,
             faults,
+            loops,
         })
     }
 

@@ -28,6 +28,7 @@ use crate::drills::fault_injection::FaultInjector;
 use crate::startup::data_dir::DataDir;
 use crate::startup::epoch;
 use crate::status::peers;
+use crate::systemd::watchdog::Loops;
 
 /// The incidents stage runs already; the notify stage is to be run once the doors are open.
 pub(super) struct Stages {
@@ -52,6 +53,7 @@ pub(super) struct StageDeps<'a> {
     pub(super) url: &'a Url,
     pub(super) threads: &'a tokio::runtime::Handle,
     pub(super) faults: &'a FaultInjector,
+    pub(super) loops: &'a Loops,
 }
 
 /// Builds both, and runs the incidents stage in `running`.
@@ -59,7 +61,7 @@ pub(super) async fn build(
     deps: &StageDeps<'_>,
     running: &mut tokio::task::JoinSet<Result<(), stage::Error>>,
 ) -> Result<Stages, Error> {
-    let StageDeps { config, data_dir, world, stores, url, threads, faults } = *deps;
+    let StageDeps { config, data_dir, world, stores, url, threads, faults, loops } = *deps;
     let (incidents_wakeup, notify_wakeup) = (Wakeup::default(), Wakeup::default());
     let marker_of =
         |name: &str| FileCrashMarker::open(&data_dir.at(name)).map(Box::new).map_err(Error::Runtime);
@@ -98,7 +100,7 @@ pub(super) async fn build(
         let (run, handle) = Loop::load_on_run(stage, world.clone(), of_incidents, wakeup, marker);
         (run, handle, None)
     };
-    running.spawn_on(Incidents::run(incidents_loop), threads);
+    running.spawn_on(loops.watch("incidents", Incidents::run(incidents_loop)), threads);
     if alone {
         // Before anything can be sent: the messages of a restored backup may have been sent already.
         epoch.send_replace(Some(epoch::epoch(data_dir, world, &incidents).await?));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pd_base::clock::Clock;
 use pd_senders::inbound::mail::Replies;
 use pd_senders::inbound::{Inbound, smtp};
 use tokio::net::TcpListener;
@@ -10,21 +11,28 @@ use tokio_util::sync::CancellationToken;
 
 use super::tls;
 use crate::config::Config;
+use crate::systemd::sockets::Sockets;
 use crate::{Error, terminal};
 
 pub(crate) struct MailListener {
-    listener: TcpListener,
+    listeners: Vec<TcpListener>,
     pub(crate) certificate: Option<watch::Sender<Arc<rustls::ServerConfig>>>,
 }
 
 impl MailListener {
     /// `None` unless it is configured.
-    pub(crate) async fn bind(config: &Config) -> Result<Option<Self>, Error> {
+    pub(crate) async fn bind(
+        config: &Config,
+        sockets: &mut Sockets,
+        clock: &dyn Clock,
+    ) -> Result<Option<Self>, Error> {
         let Some(address) = config.smtp.listen else { return Ok(None) };
         let certificate = config.smtp.tls.as_ref().map(tls::load).transpose()?.map(watch::Sender::new);
-        let listener =
-            super::bind(address).await.map_err(|reason| Error::ListenForMail { address, reason })?;
-        Ok(Some(Self { listener, certificate }))
+        let listeners = sockets
+            .listen(address, clock)
+            .await
+            .map_err(|reason| Error::ListenForMail { address, reason })?;
+        Ok(Some(Self { listeners, certificate }))
     }
 
     pub(crate) fn start(
@@ -34,13 +42,10 @@ impl MailListener {
         replies: Arc<dyn Replies>,
         shutdown: CancellationToken,
     ) {
-        if let Ok(address) = self.listener.local_addr() {
-            terminal::print_line(&format!("taking mail on {address}"));
-        }
-        let server = smtp::Server {
-            inbound,
-            replies,
-            shutdown,
+        let server = || smtp::Server {
+            inbound: Arc::clone(&inbound),
+            replies: Arc::clone(&replies),
+            shutdown: shutdown.clone(),
             tls: self.certificate.as_ref().map(watch::Sender::subscribe),
             name: config
                 .public_url
@@ -51,6 +56,11 @@ impl MailListener {
             mail_bytes_max: config.smtp.mail_bytes,
             connections_max: config.smtp.connections,
         };
-        tokio::spawn(server.run(self.listener));
+        for listener in self.listeners {
+            if let Ok(address) = listener.local_addr() {
+                terminal::print_line(&format!("taking mail on {address}"));
+            }
+            tokio::spawn(server().run(listener));
+        }
     }
 }

@@ -20,7 +20,8 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request};
 use axum::response::{IntoResponse as _, Response};
-use http::{StatusCode, Version, header};
+use futures_util::future::join_all;
+use http::{HeaderValue, StatusCode, Version, header};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -52,6 +53,8 @@ const STREAMS: u32 = 256;
 const PING_EVERY: Duration = Duration::from_secs(75);
 /// How long running responses may take after the shutdown.
 const DRAIN: Duration = Duration::from_secs(20);
+/// Before a restart, connections stay open so long: a request that is on its way would be lost with its connection.
+const HAND_OVER: Duration = Duration::from_millis(500);
 /// Pause after the system has refused a connection, such as for want of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Pause while evicted connections are still being closed.
@@ -69,11 +72,17 @@ const REFUSED_BYTES: usize = 1 << 20;
 /// The refusal, in the formats of both APIs.
 const REFUSAL: &str = r#"{"status":"retry later","message":"too many connections are busy; please retry later","errors":["all connections that this server takes are busy"],"error":{"message":"Service Unavailable","code":2000,"errors":["all connections that this server takes are busy; please retry later"]}}"#;
 
-pub struct Listener {
+pub struct Socket {
     pub listener: TcpListener,
-    pub router: Router,
     /// The newest certificate; `None`: plain HTTP.
     pub tls: Option<watch::Receiver<Arc<rustls::ServerConfig>>>,
+}
+
+pub struct Listener {
+    pub sockets: Vec<Socket>,
+    /// Whether new connections wait for the next process once this one accepts no more.
+    pub has_successor: bool,
+    pub router: Router,
     /// At most this many connections are open at a time.
     pub connections: usize,
     /// How long a client may take to send a request, and may be silent in a body.
@@ -118,6 +127,12 @@ impl ConnectionCounts {
     }
 }
 
+/// What all connections share.
+struct Site {
+    router: Router,
+    shutdown: CancellationToken,
+}
+
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 type Http = auto::Builder<TokioExecutor>;
 
@@ -140,10 +155,11 @@ impl Listener {
                 self.counts.open.store(open as u64, Relaxed);
             }
         };
-        let accepting = async {
+        let site = Arc::new(Site { router: self.router.clone(), shutdown: self.shutdown.clone() });
+        let accepting = async |socket: &Socket| {
             loop {
-                let Some((stream, local)) = self.accept(&table).await else { continue };
-                let tls = self.tls.as_ref().map(|config| TlsAcceptor::from(Arc::clone(&config.borrow())));
+                let Some((stream, local)) = self.accept(&socket.listener, &table).await else { continue };
+                let tls = socket.tls.as_ref().map(|config| TlsAcceptor::from(Arc::clone(&config.borrow())));
                 let entered = loop {
                     let entered = lock(&table).admit(local, self.clock.monotonic());
                     let AdmissionResult::RetryAfter(rest) = entered else { break entered };
@@ -154,7 +170,7 @@ impl Listener {
                     let (patience, shared) = (self.client_timeout, Arc::new(AtomicBool::new(false)));
                     let entry =
                         ConnectionHandle { table, id, clock, silence_max: patience, is_http2: shared };
-                    let serving = serve(Arc::clone(&http), stream, tls, self.router.clone(), entry, end);
+                    let serving = serve(Arc::clone(&http), stream, tls, Arc::clone(&site), entry, end);
                     tasks.spawn(serving);
                     continue;
                 }
@@ -172,9 +188,12 @@ impl Listener {
             biased;
             () = self.shutdown.cancelled() => {}
             () = looking => {}
-            () = accepting => {}
+            _ = join_all(self.sockets.iter().map(accepting)) => {}
         }
-        drop(self.listener);
+        drop(self.sockets);
+        if self.has_successor {
+            self.clock.sleep(HAND_OVER).await;
+        }
         lock(&table).close_all(self.clock.monotonic());
         tasks.close();
         if within(&*self.clock, DRAIN, tasks.wait()).await.is_none() {
@@ -184,11 +203,11 @@ impl Listener {
     }
 
     /// The next connection, and whether it comes from this machine.
-    async fn accept(&self, table: &SharedTable) -> Option<(TcpStream, bool)> {
+    async fn accept(&self, listener: &TcpListener, table: &SharedTable) -> Option<(TcpStream, bool)> {
         while lock(table).is_crowded() {
             self.clock.sleep(CROWDED_PAUSE).await;
         }
-        match self.listener.accept().await {
+        match listener.accept().await {
             Ok((stream, peer)) => {
                 // Responses are small and written at once: waiting for more data would only delay them.
                 let _ = stream.set_nodelay(true);
@@ -225,20 +244,20 @@ async fn serve(
     http: Arc<Http>,
     stream: TcpStream,
     tls: Option<TlsAcceptor>,
-    router: Router,
+    site: Arc<Site>,
     entry: ConnectionHandle,
     end: CloseSignal,
 ) {
     let _place = TableEntry(entry.clone());
     let peer = stream.peer_addr().ok().map(ConnectInfo);
     let serving = async {
-        let Some(tls) = tls else { return serve_http(&http, stream, peer, router, &entry, &end).await };
+        let Some(tls) = tls else { return serve_http(&http, stream, peer, &site, &entry, &end).await };
         let stream = tokio::select! {
             biased;
             stream = tls.accept(stream) => stream?,
             () = end.graceful.cancelled() => return Err("the TLS handshake took too long".into()),
         };
-        serve_http(&http, stream, peer, router, &entry, &end).await
+        serve_http(&http, stream, peer, &site, &entry, &end).await
     };
     let served = tokio::select! {
         biased;
@@ -263,7 +282,7 @@ async fn serve_http<I>(
     http: &Http,
     stream: I,
     peer: Option<ConnectInfo<SocketAddr>>,
-    router: Router,
+    site: &Arc<Site>,
     entry: &ConnectionHandle,
     end: &CloseSignal,
 ) -> Result<(), Failure>
@@ -282,8 +301,15 @@ where
             request.extensions_mut().insert(peer);
         }
         let unread = if says_all { request.body().unread() } else { UnreadBody::default() };
-        let answering = router.clone().oneshot(request.map(Body::new));
-        async move { Ok::<_, Infallible>(ResponseBody::to(under_way, answering.await?, &unread)) }
+        let (is_http1, site) = (request.version() != Version::HTTP_2, Arc::clone(site));
+        let answering = site.router.clone().oneshot(request.map(Body::new));
+        async move {
+            let mut response = answering.await?;
+            if is_http1 && site.shutdown.is_cancelled() {
+                response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+            }
+            Ok::<_, Infallible>(ResponseBody::to(under_way, response, &unread))
+        }
     });
     let stream = TokioIo::new(MonitoredStream::new(stream, entry.clone()));
     let mut connection = pin!(http.serve_connection(stream, service));

@@ -6,6 +6,7 @@ mod first_minutes;
 mod keys;
 mod own_incidents;
 mod promise;
+mod supervisor;
 
 use std::time::Duration;
 

@@ -1,0 +1,12 @@
+//! Tells systemd how the server is doing, and shares sockets with it. Without systemd, nothing here has an effect.
+
+pub(crate) mod sockets;
+pub(crate) mod watchdog;
+
+pub(crate) use sd_notify::NotifyState;
+
+pub(crate) fn notify(state: NotifyState<'_>) {
+    if let Err(error) = sd_notify::notify(&[state]) {
+        tracing::warn!(%error, "cannot notify systemd");
+    }
+}

@@ -1,0 +1,114 @@
+//! Listening sockets that outlive the process, so that senders wait during a restart instead of being refused.
+//!
+//! They come from a `.socket` unit, or from systemd's store, into which the server puts each that it binds. With the store,
+//! the configuration stays the only place that names addresses.
+
+use std::io;
+use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
+use std::time::Duration;
+
+use listenfd::ListenFd;
+use pd_base::clock::Clock;
+use sd_notify::NotifyState;
+use tokio::net::TcpListener;
+
+use crate::{Error, listen};
+
+const STORED: &str = "stored-";
+/// systemd closes a socket that is no longer wanted a moment after it was told to.
+const BIND_ATTEMPTS: u32 = 20;
+const BIND_PAUSE: Duration = Duration::from_millis(100);
+
+/// Those that were passed to this process, and are not taken yet.
+pub(crate) struct Sockets {
+    passed: Vec<Passed>,
+    has_released: bool,
+    outlive_process: bool,
+}
+
+struct Passed {
+    name: String,
+    address: SocketAddr,
+    listener: std::net::TcpListener,
+}
+
+impl Passed {
+    /// A unit's socket has the port of a configured address, and may be on any address of the machine.
+    fn serves(&self, wanted: SocketAddr) -> bool {
+        if self.name.starts_with(STORED) {
+            self.name == stored_name(wanted)
+        } else {
+            self.address.port() == wanted.port()
+        }
+    }
+}
+
+impl Sockets {
+    /// Releases stored sockets that are not wanted any more. It changes the environment: call it before threads start.
+    pub(crate) fn receive(wanted: &[SocketAddr]) -> Result<Self, Error> {
+        let names = std::env::var("LISTEN_FDNAMES").unwrap_or_default();
+        let (mut names, mut descriptors) = (names.split(':'), ListenFd::from_env());
+        let outlive_process = descriptors.len() > 0 || std::env::var_os("NOTIFY_SOCKET").is_some();
+        let mut sockets = Self { passed: Vec::new(), has_released: false, outlive_process };
+        for index in 0..descriptors.len() {
+            let name = names.next().unwrap_or_default().to_owned();
+            let Some(listener) = descriptors.take_tcp_listener(index).map_err(Error::Runtime)? else {
+                continue;
+            };
+            let passed = Passed { name, address: listener.local_addr().map_err(Error::Runtime)?, listener };
+            if wanted.iter().any(|address| passed.serves(*address)) {
+                sockets.passed.push(passed);
+            } else if passed.name.starts_with(STORED) {
+                let _ = sd_notify::notify(&[NotifyState::FdStoreRemove, NotifyState::FdName(&passed.name)]);
+                sockets.has_released = true;
+            } else {
+                return Err(Error::UnwantedSocket(passed.address));
+            }
+        }
+        Ok(sockets)
+    }
+
+    /// Whether connections wait for the next process.
+    pub(crate) fn outlive_process(&self) -> bool {
+        self.outlive_process
+    }
+
+    /// The passed sockets for this address, or else a new one.
+    pub(crate) async fn listen(
+        &mut self,
+        address: SocketAddr,
+        clock: &dyn Clock,
+    ) -> io::Result<Vec<TcpListener>> {
+        let take = |passed: Passed| {
+            passed.listener.set_nonblocking(true).and_then(|()| TcpListener::from_std(passed.listener))
+        };
+        let passed = self
+            .passed
+            .extract_if(.., |passed| passed.serves(address))
+            .map(take)
+            .collect::<io::Result<Vec<_>>>()?;
+        if !passed.is_empty() {
+            return Ok(passed);
+        }
+        let mut bound = listen::bind(address).await;
+        for _ in 0..if self.has_released { BIND_ATTEMPTS } else { 0 } {
+            if !bound.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse) {
+                break;
+            }
+            clock.sleep(BIND_PAUSE).await;
+            bound = listen::bind(address).await;
+        }
+        let (listener, name) = (bound?, stored_name(address));
+        let store = [NotifyState::FdStore, NotifyState::FdName(&name)];
+        if let Err(error) = sd_notify::notify_with_fds(&store, &[listener.as_fd()]) {
+            tracing::warn!(%error, "systemd does not keep the socket: a restart will refuse senders for a moment");
+        }
+        Ok(vec![listener])
+    }
+}
+
+/// Names have no colons.
+fn stored_name(address: SocketAddr) -> String {
+    format!("{STORED}{address}").replace(':', "_")
+}

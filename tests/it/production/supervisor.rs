@@ -1,0 +1,85 @@
+//! A server under a supervisor that speaks systemd's protocols. `tests/production` has the real one.
+
+use std::net::TcpListener;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixDatagram;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use pd_kit::rig::Rig;
+use pd_kit::rig::disk_faults::DiskFaults;
+use pd_kit::rig::load::Load;
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::{LIMIT, has, start};
+
+#[test]
+fn the_supervisor_hears_of_the_start_and_of_loops_that_turn_while_the_store_fails() {
+    let mut rig = Rig::prepare("");
+    let path = rig.home().join("notify");
+    let supervisor = UnixDatagram::bind(&path).unwrap();
+    supervisor.set_read_timeout(Some(LIMIT)).unwrap();
+    let wait_for = |state: &str| loop {
+        let mut message = [0; 256];
+        let length = supervisor.recv(&mut message).expect(state);
+        if message[..length].starts_with(state.as_bytes()) {
+            break;
+        }
+    };
+    rig.set_env("NOTIFY_SOCKET", path.to_str().unwrap());
+    rig.set_env("WATCHDOG_USEC", "2000000");
+    let disk = DiskFaults::install(&mut rig);
+    rig.up();
+    ["FDSTORE=1\nFDNAME=stored-127.0.0.1_0", "READY=1"].into_iter().for_each(wait_for);
+    disk.read_only();
+    assert_eq!(rig.trigger("refused").status, 503);
+    // More than can have queued up before.
+    (0..12).for_each(|_| wait_for("WATCHDOG=1"));
+    disk.recover();
+    rig.signal(Signal::TERM);
+    wait_for("STOPPING=1");
+}
+
+/// Killed when the test ends.
+struct Server(Child);
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
+    }
+}
+
+/// Starts a server that gets this socket, as from a `.socket` unit.
+fn activate(rig: &Rig, socket: &TcpListener, listen: &str) -> Server {
+    let mut command = Command::new("bash");
+    command.args(["-c", r#"exec 3<&0 0</dev/null; LISTEN_PID=$$ LISTEN_FDS=1 exec "$@" 2> log"#, "-"]);
+    command.arg(rig.command().get_program()).args(["serve", "--data", "data", "--listen", listen]);
+    command.current_dir(rig.home()).stdin(OwnedFd::from(socket.try_clone().unwrap())).stdout(Stdio::null());
+    Server(command.spawn().unwrap())
+}
+
+#[test]
+fn a_restart_on_a_passed_socket_refuses_no_sender() {
+    let mut rig = start("");
+    assert_eq!(rig.term(), Some(0));
+    let socket = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = socket.local_addr().unwrap().to_string();
+    let load = Load::start(&address, &rig.context().routing_key, "restart", 4, Duration::from_millis(20));
+    let mut server = activate(&rig, &socket, &address);
+    for last in [false, false, true] {
+        let before = load.accepted();
+        rig.wait_until("events are accepted", LIMIT, || load.accepted() >= before + 20);
+        if !last {
+            kill_process(Pid::from_child(&server.0), Signal::TERM).unwrap();
+            assert!(server.0.wait().unwrap().success());
+            server = activate(&rig, &socket, &address);
+        }
+    }
+    let refused: Vec<_> =
+        load.finish().into_iter().filter(|event| !event.accepted()).map(|it| it.status).collect();
+    assert_eq!(refused, []);
+    drop(server);
+
+    assert_eq!(activate(&rig, &socket, "127.0.0.1:1").0.wait().unwrap().code(), Some(2));
+    has(&std::fs::read_to_string(rig.home().join("log")).unwrap(), &[&address, "ListenStream"]);
+}
