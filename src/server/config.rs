@@ -2,10 +2,11 @@
 //!
 //! An unknown key or a bad value is an error that says where it is and what would be right; nothing is guessed.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use instant_acme::LetsEncrypt;
 use pd_base::config::{
     Error, Reader, Section, StoreUrl, Stores, http_url, mailbox, path, size, stores, url, within,
 };
@@ -31,7 +32,12 @@ pub struct Config {
     pub node: Option<String>,
     /// The data directory, unless the command line names one.
     pub data: Option<PathBuf>,
+    /// A certificate in files.
     pub tls: Option<Tls>,
+    /// A certificate that the server gets by itself.
+    pub acme: Option<Acme>,
+    /// Where HTTPS is served if `listen` stays plain.
+    pub tls_listen: Option<SocketAddr>,
     pub smtp: Smtp,
     /// Gets the requests for Amazon's SNS, where this machine cannot reach Amazon itself.
     pub sns_url: Option<Url>,
@@ -57,6 +63,14 @@ pub struct Smtp {
     pub connections: u64,
     /// For each integration.
     pub mails_per_minute: u64,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Acme {
+    /// Of the authority.
+    pub directory: Url,
+    /// That of `public_url`.
+    pub domain: String,
 }
 
 /// Certificate and key, both PEM, read again on SIGHUP.
@@ -156,7 +170,12 @@ impl Config {
 
     /// All that the server listens on.
     pub(crate) fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
-        std::iter::once(self.listen).chain(self.smtp.listen)
+        std::iter::once(self.listen).chain(self.tls_listen).chain(self.smtp.listen)
+    }
+
+    /// Whether `listen` serves HTTPS.
+    pub fn is_https(&self) -> bool {
+        self.tls.is_some() && self.tls_listen.is_none()
     }
 }
 
@@ -165,7 +184,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
     let (public_url, html_origin) = (top.text("public_url", link), top.text("html_origin", link));
     let node = top.text("node", node);
     let data = top.text("data", absolute_path);
-    let tls = tls(&mut top.section("tls"));
+    let (tls, acme, tls_listen) = tls(&mut top.section("tls"), public_url.as_ref());
     let smtp = smtp(&mut top.section("smtp"), tls.as_ref());
     let mut cloudwatch = top.section("cloudwatch");
     let sns_url = cloudwatch.text("sns_url", http_url);
@@ -187,6 +206,8 @@ fn top(top: &mut Section<'_, '_>) -> Config {
         node,
         data,
         tls,
+        acme,
+        tls_listen,
         smtp,
         sns_url,
         store,
@@ -199,17 +220,52 @@ fn top(top: &mut Section<'_, '_>) -> Config {
     }
 }
 
-fn tls(section: &mut Section<'_, '_>) -> Option<Tls> {
-    let (cert, key) = (section.text("cert", path), section.text("key", path));
+fn tls(
+    section: &mut Section<'_, '_>,
+    public_url: Option<&Url>,
+) -> (Option<Tls>, Option<Acme>, Option<SocketAddr>) {
+    let files =
+        section.text("cert", path).zip(section.text("key", path)).map(|(cert, key)| Tls { cert, key });
+    let directory = match section.has_boolean("acme") {
+        true => section.boolean("acme").filter(|is_on| *is_on).and_then(|_| authority("letsencrypt").ok()),
+        false => section.text("acme", authority),
+    };
+    let address = section.text("listen", listen);
     section.finish();
-    if section.is_present() && !(section.has("cert") && section.has("key")) {
-        section.report_key(
-            "cert",
-            "[tls] is not complete",
-            "expected both `cert` and `key`, the paths of PEM files",
-        );
+    let Some(directory) = directory else {
+        if section.is_present() && !section.has("acme") && !(section.has("cert") && section.has("key")) {
+            let hint = "expected both `cert` and `key`, the paths of PEM files, or `acme`";
+            section.report_key("cert", "[tls] is not complete", hint);
+        }
+        if section.has("acme") {
+            section.require_both("cert", "key");
+        }
+        let address = address.filter(|_| files.is_some());
+        return (files, None, address);
+    };
+    if section.has("cert") || section.has("key") {
+        section.report_key("acme", "[tls] has both `acme` and files", "remove `acme`, or `cert` and `key`");
     }
-    Some(Tls { cert: cert?, key: key? })
+    let public_url = public_url.filter(|url| url.scheme() == "https");
+    let Some((domain, port)) = public_url.and_then(|url| url.domain().zip(url.port_or_known_default()))
+    else {
+        let hint = "expected `public_url` with https and a name, such as \"https://pd.example.com\"";
+        section.report_key("acme", "`acme` has no name to get a certificate for", hint);
+        return (None, None, None);
+    };
+    let address = address.unwrap_or(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port));
+    (None, Some(Acme { directory, domain: domain.to_owned() }), Some(address))
+}
+
+fn authority(text: &str) -> Result<Url, String> {
+    const EXPECTED: &str =
+        "expected \"letsencrypt\", \"letsencrypt-staging\", or the https URL of an ACME directory";
+    let address = match text.to_lowercase().replace(['\'', ' '], "").as_str() {
+        "letsencrypt" => LetsEncrypt::Production.url(),
+        "letsencrypt-staging" => LetsEncrypt::Staging.url(),
+        _ => text,
+    };
+    Url::parse(address).ok().filter(|url| url.scheme() == "https").ok_or_else(|| EXPECTED.to_owned())
 }
 
 fn smtp(section: &mut Section<'_, '_>, of_http: Option<&Tls>) -> Smtp {

@@ -74,6 +74,9 @@ impl Error {
                 "another process listens there; choose another address with --listen, such as 127.0.0.1:0"
                     .into(),
             ),
+            Self::Listen { reason, .. } if reason.kind() == io::ErrorKind::PermissionDenied => Some(
+                "a port below 1024 needs the capability CAP_NET_BIND_SERVICE; or choose a higher one".into(),
+            ),
             Self::DataDir(data_dir::Error::InUse { .. }) => {
                 Some("only one process can use a data directory; choose another with --data".into())
             }

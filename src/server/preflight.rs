@@ -39,7 +39,7 @@ pub fn check(installation: &Installation) -> Result<(), Error> {
 
 /// Reads the files that the configuration names. Needs a runtime.
 pub(crate) fn check_config(config: &Config) -> Result<(), Error> {
-    for files in config.tls.iter().chain(&config.smtp.tls) {
+    for files in config.tls.iter().chain(config.smtp.listen.and(config.smtp.tls.as_ref())) {
         tls::load(files)?;
     }
     for address in config.addresses().filter(|address| !address.ip().is_unspecified()) {

@@ -18,6 +18,7 @@ use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Admission, CommandIntake, Deps, EventIntake, Limits, Writer};
 use pd_pipeline::notify::sender::Sender;
 use pd_pipeline::notify::stage::Notify;
+use pd_pipeline::self_monitor::outlook::Outlook;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::{self, Handle, ProcessEnv};
 use pd_pipeline::{drill, pacer};
@@ -30,7 +31,7 @@ use url::Url;
 use uuid::Uuid;
 
 use super::config::Config;
-use super::listen::{self, Listener, Socket};
+use super::listen::Listener;
 use super::signals::{SignalAction, Signals};
 use super::stages::{self, StageDeps, Stages};
 use super::startup::{self, Startup};
@@ -41,8 +42,7 @@ use crate::adapters::latest_state::LocalReplicas;
 use crate::backups::BackupJob;
 use crate::drills::fault_injection::FaultInjector;
 use crate::drills::local_drill_host;
-use crate::listen::mail_listener::MailListener;
-use crate::listen::tls;
+use crate::listen::ports::Ports;
 use crate::startup::bootstrap::BootstrapResult;
 use crate::startup::data_dir::DataDir;
 use crate::startup::format_upgrade::FormatUpgrade;
@@ -72,15 +72,11 @@ pub(super) async fn serve(
     let ids: SharedIds = Arc::new(SystemIds);
     let mut signals = Signals::new().map_err(Error::Runtime)?;
     let data_dir = DataDir::open(&options.data, options.config.node.as_deref(), &*ids)?;
-    let certificate = options.config.tls.as_ref().map(tls::load).transpose()?.map(watch::channel);
+    let outlook = watch::Sender::default();
     // Bound first: a second server fails before it touches anything. Connections that arrive now wait in the system's
     // queue.
-    let address = options.config.listen;
-    let listeners =
-        sockets.listen(address, &*clock).await.map_err(|reason| Error::Listen { address, reason })?;
-    let address = listeners[0].local_addr().map_err(|reason| Error::Listen { address, reason })?;
-    let mail = MailListener::bind(&options.config, &mut sockets, &*clock).await?;
-    let url = listen::base_url(&options.config, address);
+    let Ports { http, url, mail, certificates, renewal } =
+        Ports::bind(&options.config, &options.data, &mut sockets, &outlook, &*clock).await?;
 
     let shutdown = CancellationToken::new();
     let appends = AppendTimings::new(Arc::clone(&clock), faults.latency.clone());
@@ -97,15 +93,19 @@ pub(super) async fn serve(
         shutdown,
     };
     let mut server =
-        Server::build(&options, data_dir, stores, world, url.clone(), appends, (stages, faults)).await?;
+        Server::build(&options, data_dir, stores, world, url.clone(), (appends, outlook), (stages, faults))
+            .await?;
     let first = server.first_start(&options).await?;
-    let mail_tls = mail.as_ref().and_then(|it| it.certificate.clone());
     let router = server.start_endpoints(&options.config, mail)?;
     server.start_self_monitor(&options.config)?;
     server.start_forwarding(&options.config);
     server.start_backups(&options.data);
-    let (serving, publish_tls) = (server.serving.clone(), certificate.as_ref().map(|(send, _)| send.clone()));
-    let tls = certificate.map(|(_, receive)| receive);
+    if let Some(renewal) = renewal {
+        let (proxy, outlook) = (options.config.deliver.proxy.clone(), server.sources.outlook.clone());
+        let renewing =
+            renewal.run(proxy, outlook, Arc::clone(&server.world.clock), Arc::clone(&server.world.ids));
+        tokio::spawn(server.serving.clone().run_until_cancelled_owned(renewing));
+    }
     let listening = tokio::spawn(
         server.loops.watch(
             "listener",
@@ -134,18 +134,8 @@ pub(super) async fn serve(
     ));
     let hint = || "try it in another terminal: pd status".to_owned();
     terminal::print_line(&first.map_or_else(hint, |founded| founded.hint()));
-    loop {
-        match signals.next().await {
-            SignalAction::Shutdown => break,
-            SignalAction::Reload => {
-                if mail_tls.is_some() {
-                    tls::reload(options.config.smtp.tls.as_ref(), mail_tls.as_ref());
-                }
-                if mail_tls.is_none() || publish_tls.is_some() {
-                    tls::reload(options.config.tls.as_ref(), publish_tls.as_ref());
-                }
-            }
-        }
+    while signals.next().await == SignalAction::Reload {
+        certificates.reload(&options.config);
     }
     systemd::notify(NotifyState::Stopping);
     tracing::info!("draining; a second signal ends at once");
@@ -199,7 +189,7 @@ impl Server {
         stores: Stores,
         world: ProcessEnv,
         url: Url,
-        appends: AppendTimings,
+        (appends, outlook): (AppendTimings, watch::Sender<Outlook>),
         (stage_threads, faults): (&tokio::runtime::Handle, FaultInjector),
     ) -> Result<Self, Error> {
         let config = &options.config;
@@ -250,7 +240,6 @@ impl Server {
         doors.spawn(loops.watch("events", events_task));
         doors.spawn(loops.watch("commands", commands_task));
         disk_space::watch_intake(&stores.kind, config, &world, publish_closed);
-        let outlook = watch::Sender::default();
         disk_space::watch_outlook(config, &options.data, &world, outlook.clone());
         running.spawn_on(loops.watch("notify", Notify::run(notify_loop)), stage_threads);
         let load =

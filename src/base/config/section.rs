@@ -174,6 +174,11 @@ impl<'r, 'a> Section<'r, 'a> {
         self.table.is_some_and(|table| table.contains_key(key))
     }
 
+    /// Whether `key` is `true` or `false`, for a key that may also be a text.
+    pub fn has_boolean(&self, key: &str) -> bool {
+        self.table.and_then(|table| table.get(key)).is_some_and(|value| value.get_ref().as_bool().is_some())
+    }
+
     /// Reports that `key` is missing, or conflicts with other keys.
     pub fn report_key(&self, key: &str, message: impl Into<String>, hint: impl Into<String>) {
         let span = self.table.and_then(|table| table.get_key_value(key)).map(|(key, _)| key.span());

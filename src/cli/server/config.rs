@@ -56,7 +56,7 @@ fn check(session: &mut Session, place: &InstallationArgs) -> anyhow::Result<Exit
     let name = place
         .config_file()
         .map_or_else(|| "no file, all defaults".to_owned(), |path| path.display().to_string());
-    let secure = if config.tls.is_some() { "https" } else { "http" };
+    let secure = if config.is_https() { "https" } else { "http" };
     let email = match &config.deliver.email {
         Some(email) => email.relays.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
         None => "none".to_owned(),

@@ -6,7 +6,6 @@ use pd_base::clock::Clock;
 use pd_senders::inbound::mail::Replies;
 use pd_senders::inbound::{Inbound, smtp};
 use tokio::net::TcpListener;
-use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::tls;
@@ -16,18 +15,18 @@ use crate::{Error, terminal};
 
 pub(crate) struct MailListener {
     listeners: Vec<TcpListener>,
-    pub(crate) certificate: Option<watch::Sender<Arc<rustls::ServerConfig>>>,
+    certificate: Option<tls::Current>,
 }
 
 impl MailListener {
     /// `None` unless it is configured.
     pub(crate) async fn bind(
         config: &Config,
+        certificate: Option<tls::Current>,
         sockets: &mut Sockets,
         clock: &dyn Clock,
     ) -> Result<Option<Self>, Error> {
         let Some(address) = config.smtp.listen else { return Ok(None) };
-        let certificate = config.smtp.tls.as_ref().map(tls::load).transpose()?.map(watch::Sender::new);
         let listeners = sockets
             .listen(address, clock)
             .await
@@ -46,7 +45,7 @@ impl MailListener {
             inbound: Arc::clone(&inbound),
             replies: Arc::clone(&replies),
             shutdown: shutdown.clone(),
-            tls: self.certificate.as_ref().map(watch::Sender::subscribe),
+            tls: self.certificate.as_ref().map(tls::Current::subscribe),
             name: config
                 .public_url
                 .as_ref()

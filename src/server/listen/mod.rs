@@ -1,10 +1,12 @@
 //! Accepts connections and serves HTTP on them. When all are in use, a new one replaces the oldest idle one, or is
 //! refused; clients that send nothing are disconnected after a timeout.
 
+pub(crate) mod acme;
 pub(crate) mod connections;
 pub(crate) mod http_bodies;
 pub(crate) mod loading_gate;
 pub(crate) mod mail_listener;
+pub(crate) mod ports;
 pub(crate) mod request_limits;
 pub(crate) mod tls;
 
@@ -349,14 +351,20 @@ fn refusal() -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, headers, REFUSAL).into_response()
 }
 
-/// Binds the address.
+/// Binds the address. `[::]` means all addresses, also on a machine without IPv6.
 ///
 /// # Errors
 /// If it is in use, or not an address of this machine.
-pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+pub async fn bind(mut address: SocketAddr) -> io::Result<TcpListener> {
     let socket = match address {
         SocketAddr::V4(_) => tokio::net::TcpSocket::new_v4()?,
-        SocketAddr::V6(_) => tokio::net::TcpSocket::new_v6()?,
+        SocketAddr::V6(v6) => match tokio::net::TcpSocket::new_v6() {
+            Err(_) if v6.ip().is_unspecified() => {
+                address.set_ip(std::net::Ipv4Addr::UNSPECIFIED.into());
+                tokio::net::TcpSocket::new_v4()?
+            }
+            socket => socket?,
+        },
     };
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
@@ -364,8 +372,8 @@ pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 /// The server's URL for clients on this machine.
-pub(super) fn base_url(config: &Config, address: SocketAddr) -> Url {
-    let scheme = if config.tls.is_some() { "https" } else { "http" };
+pub fn base_url(config: &Config, address: SocketAddr) -> Url {
+    let scheme = if config.is_https() { "https" } else { "http" };
     let host = match address {
         SocketAddr::V4(v4) if v4.ip().is_unspecified() => format!("127.0.0.1:{}", v4.port()),
         SocketAddr::V6(v6) if v6.ip().is_unspecified() => format!("[::1]:{}", v6.port()),

@@ -1,16 +1,25 @@
-//! The server's certificate: read at the start, and again on SIGHUP.
+//! The server's certificates: read from files at the start, and again on SIGHUP.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
+use pd_base::time::Timestamp;
+use pd_domain::schedule::Span;
+use pd_pipeline::self_monitor::outlook::{Certificate, Outlook};
 use rustls::ServerConfig;
+use rustls::server::ResolvesServerCert;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls_pki_types::pem::PemObject as _;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio::sync::watch;
 
-use crate::config::Tls;
+use crate::config::{Config, Tls};
+
+/// What new connections get.
+pub(crate) type Current = watch::Sender<Arc<ServerConfig>>;
 
 /// Why the certificate cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -28,7 +37,64 @@ pub enum Error {
     Pair { cert: PathBuf, key: PathBuf, reason: String },
 }
 
-pub(crate) fn load(tls: &Tls) -> Result<Arc<ServerConfig>, Error> {
+/// Those that are read from files.
+pub(crate) struct FileCertificates {
+    pub(crate) http: Option<Current>,
+    pub(crate) mail: Option<Current>,
+    outlook: watch::Sender<Outlook>,
+}
+
+impl FileCertificates {
+    pub(crate) fn load(config: &Config, outlook: watch::Sender<Outlook>) -> Result<Self, Error> {
+        let mut seen = Vec::new();
+        let mut current = |files| read_config(files, &mut seen).map(watch::Sender::new);
+        let http = config.tls.as_ref().map(&mut current).transpose()?;
+        let mail = config.smtp.listen.and(config.smtp.tls.as_ref()).map(&mut current).transpose()?;
+        outlook.send_modify(|outlook| outlook.certificates = seen);
+        Ok(Self { http, mail, outlook })
+    }
+
+    /// For new connections; all of them, or none.
+    pub(crate) fn reload(&self, config: &Config) {
+        let mut seen = Vec::new();
+        let pairs =
+            [self.http.as_ref().zip(config.tls.as_ref()), self.mail.as_ref().zip(config.smtp.tls.as_ref())];
+        let read =
+            pairs.into_iter().flatten().map(|(current, files)| Ok((current, read_config(files, &mut seen)?)));
+        match read.collect::<Result<Vec<_>, Error>>() {
+            Ok(read) if read.is_empty() => {}
+            Ok(read) => {
+                read.into_iter().for_each(|(current, config)| _ = current.send_replace(config));
+                self.outlook.send_modify(|outlook| {
+                    outlook
+                        .certificates
+                        .retain(|it| config.acme.as_ref().is_some_and(|acme| acme.domain == it.name));
+                    outlook.certificates.extend(seen);
+                });
+                tracing::info!("certificate reloaded");
+            }
+            Err(error) => tracing::error!(%error, "certificate not reloaded: the old one stays in use"),
+        }
+    }
+}
+
+fn read_config(files: &Tls, seen: &mut Vec<Certificate>) -> Result<Arc<ServerConfig>, Error> {
+    let key = load(files)?;
+    seen.push(Certificate {
+        name: files.cert.display().to_string(),
+        validity: validity(&key),
+        failure: None,
+    });
+    Ok(Arc::new(server_config(Arc::new(SingleCertAndKey::from(key)))))
+}
+
+pub(super) fn server_config(resolver: Arc<dyn ResolvesServerCert>) -> ServerConfig {
+    let mut config = ServerConfig::builder().with_no_client_auth().with_cert_resolver(resolver);
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    config
+}
+
+pub(crate) fn load(tls: &Tls) -> Result<CertifiedKey, Error> {
     let pem = |path: &Path, what, reason: String| Error::Pem { path: path.to_owned(), what, reason };
     let chain = CertificateDer::pem_slice_iter(&read(&tls.cert)?)
         .collect::<Result<Vec<_>, _>>()
@@ -38,26 +104,25 @@ pub(crate) fn load(tls: &Tls) -> Result<Arc<ServerConfig>, Error> {
     }
     let key = PrivateKeyDer::from_pem_slice(&read(&tls.key)?)
         .map_err(|error| pem(&tls.key, "a private key", format!("{error:?}")))?;
-    let mut config =
-        ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).map_err(|error| {
-            Error::Pair { cert: tls.cert.clone(), key: tls.key.clone(), reason: error.to_string() }
-        })?;
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(Arc::new(config))
+    CertifiedKey::from_der(chain, key, &rustls::crypto::aws_lc_rs::default_provider()).map_err(|error| {
+        Error::Pair { cert: tls.cert.clone(), key: tls.key.clone(), reason: error.to_string() }
+    })
 }
 
-/// Reloads certificate and key, for new connections.
-pub(crate) fn reload(files: Option<&Tls>, publish: Option<&watch::Sender<Arc<ServerConfig>>>) {
-    let (Some(files), Some(publish)) = (files, publish) else {
-        return tracing::info!("nothing to reload: no certificate is configured");
-    };
-    match load(files) {
-        Ok(config) => {
-            publish.send_replace(config);
-            tracing::info!("certificate reloaded");
+/// The TLS library gives these dates only in the errors for a time before and a time after them.
+pub(super) fn validity(key: &CertifiedKey) -> Option<Span> {
+    let leaf = webpki::EndEntityCert::try_from(key.cert.first()?).ok()?;
+    let bound_beyond = |seconds| {
+        let time = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
+        match leaf.verify_for_usage(&[], &[], &[], time, webpki::KeyUsage::server_auth(), None, None).err()? {
+            webpki::Error::CertNotValidYet { not_before: bound, .. }
+            | webpki::Error::CertExpired { not_after: bound, .. } => {
+                Some(Timestamp::EPOCH.plus(Duration::from_secs(bound.as_secs())))
+            }
+            _ => None,
         }
-        Err(error) => tracing::error!(%error, "certificate not reloaded: the old one stays in use"),
-    }
+    };
+    Some(Span { start: bound_beyond(0).unwrap_or(Timestamp::EPOCH), end: bound_beyond(u64::MAX)? })
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, Error> {

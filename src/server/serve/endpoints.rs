@@ -63,7 +63,7 @@ impl Server {
             settings: pd_api::deps::Settings {
                 public_url: config.public_url.clone(),
                 html_origin: config.html_origin.clone(),
-                tls: config.tls.is_some(),
+                tls: config.is_https(),
                 requests_per_minute: config.limits.requests_per_minute,
                 streams_max: usize::try_from(config.limits.streams).unwrap_or(usize::MAX),
                 on_call_contacts: config.on_call_contacts,

@@ -52,7 +52,7 @@ fn every_mistake_is_named_with_its_place() {
       expected 1 to 63 letters, digits, dots, hyphens or underscores, such as "pd-1"
 
     09-tls-incomplete.toml:2:1: [tls] is not complete
-      expected both `cert` and `key`, the paths of PEM files
+      expected both `cert` and `key`, the paths of PEM files, or `acme`
 
     10-store.toml:2:11: `default` is "postgres://db"
       expected "sqlite:PATH", where a relative path starts at the data directory, or "cassandra://HOST,HOST/KEYSPACE?dc=DATACENTER"

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod backups;
+mod certificates;
 mod first_minutes;
 mod keys;
 mod own_incidents;

@@ -1,0 +1,246 @@
+//! `[tls] acme`: gets a certificate for the public address, and renews it.
+//!
+//! The authority checks the name within a TLS handshake (TLS-ALPN-01, RFC 8737), so no port but that of HTTPS is needed.
+
+use std::fs;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http_body_util::{BodyExt as _, Limited};
+use instant_acme::{
+    Account, AuthorizationStatus, BodyWrapper, BytesResponse, ChallengeType, Identifier, NewAccount,
+    NewOrder, Order, OrderStatus, RetryPolicy,
+};
+use pd_base::backoff::Backoff;
+use pd_base::clock::{SharedClock, within};
+use pd_base::disk;
+use pd_base::ids::SharedIds;
+use pd_base::time::Timestamp;
+use pd_channels::{Proxy, http_client};
+use pd_domain::schedule::Span;
+use pd_pipeline::self_monitor::outlook::{Certificate, Outlook};
+use rustls::ServerConfig;
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use rustls_pki_types::PrivateKeyDer;
+use tokio::sync::watch;
+
+use super::tls;
+use crate::config::{Acme, Tls};
+
+const CHALLENGE_PROTOCOL: &[u8] = b"acme-tls/1";
+const NO_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
+/// The wall clock may jump, so it is read again and again instead of sleeping until the renewal.
+const CHECK_EVERY: Duration = Duration::from_secs(2);
+const ORDER_TIMEOUT: Duration = Duration::from_secs(180);
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+/// Authorities limit failed checks and repeated certificates.
+const RETRY_FIRST: Duration = Duration::from_secs(5 * 60);
+const RETRY_MAX: Duration = Duration::from_secs(6 * 60 * 60);
+const WRONG_CLOCK_PAUSE: Duration = Duration::from_secs(2 * 24 * 60 * 60);
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+pub(crate) struct Renewal {
+    pub(crate) current: tls::Current,
+    settings: Acme,
+    /// One for each authority.
+    dir: PathBuf,
+    key: Option<Arc<CertifiedKey>>,
+}
+
+impl Renewal {
+    /// Begins with the certificate of an earlier run; without one, handshakes fail until it is there.
+    pub(crate) fn open(settings: &Acme, data: &Path) -> Self {
+        let authority = &settings.directory[url::Position::BeforeHost..url::Position::AfterPort];
+        let current = watch::Sender::new(Resolver::default().into_config());
+        let mut renewal =
+            Self { current, settings: settings.clone(), dir: data.join("acme").join(authority), key: None };
+        renewal.key = renewal.read().ok();
+        renewal.offer(None);
+        renewal
+    }
+
+    pub(crate) async fn run(
+        mut self,
+        proxy: Proxy,
+        outlook: watch::Sender<Outlook>,
+        clock: SharedClock,
+        ids: SharedIds,
+    ) {
+        let mut backoff = Backoff::new(RETRY_FIRST, RETRY_MAX);
+        self.report(&outlook, None);
+        loop {
+            while !is_due(self.validity(), clock.now()) {
+                clock.sleep(CHECK_EVERY).await;
+            }
+            let ordered = within(&*clock, ORDER_TIMEOUT, self.order(&proxy)).await;
+            let failure =
+                ordered.unwrap_or_else(|| Err("the authority has not answered in time".into())).err();
+            self.offer(None);
+            self.report(&outlook, failure.as_ref());
+            let domain = &self.settings.domain;
+            if let Some(error) = failure {
+                tracing::error!(domain, %error, "cannot get a certificate");
+                clock.sleep(RETRY_FIRST + backoff.next_pause(&*ids)).await;
+                continue;
+            }
+            tracing::info!(domain, "got a certificate");
+            backoff.reset();
+            if is_due(self.validity(), clock.now()) {
+                clock.sleep(WRONG_CLOCK_PAUSE).await;
+            }
+        }
+    }
+
+    async fn order(&mut self, proxy: &Proxy) -> Result<(), Failure> {
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
+        let names = [Identifier::Dns(self.settings.domain.clone())];
+        let mut order = match self.account(proxy).await?.new_order(&NewOrder::new(&names)).await {
+            Err(instant_acme::Error::Api(problem)) if problem.r#type.as_deref() == Some(NO_ACCOUNT) => {
+                fs::remove_file(self.account_file())?;
+                self.account(proxy).await?.new_order(&NewOrder::new(&names)).await?
+            }
+            order => order?,
+        };
+        let mut authorizations = order.authorizations();
+        while let Some(mut authorization) = authorizations.next().await.transpose()? {
+            if authorization.status != AuthorizationStatus::Valid {
+                let mut challenge = authorization
+                    .challenge(ChallengeType::TlsAlpn01)
+                    .ok_or("the authority does not offer TLS-ALPN-01")?;
+                self.offer(Some(proof(
+                    &self.settings.domain,
+                    challenge.key_authorization().digest().as_ref(),
+                )?));
+                challenge.set_ready().await?;
+            }
+        }
+        let patience = RetryPolicy::new().timeout(ORDER_TIMEOUT / 2);
+        if order.poll_ready(&patience).await? != OrderStatus::Ready {
+            return Err(refusal(&mut order)
+                .await
+                .unwrap_or_else(|| "the authority has refused".to_owned())
+                .into());
+        }
+        let key = order.finalize().await?;
+        let chain = order.poll_certificate(&patience).await?;
+        // One file, so that a crash cannot leave a key with another's certificate.
+        disk::replace(&self.certificate_file(), format!("{key}\n{chain}").as_bytes())?;
+        self.key = Some(self.read()?);
+        Ok(())
+    }
+
+    async fn account(&self, proxy: &Proxy) -> Result<Account, Failure> {
+        let builder = Account::builder_with_http(Box::new(Client(proxy.client_builder().build()?)));
+        if let Ok(known) = fs::read(self.account_file()) {
+            return Ok(builder.from_credentials(serde_json::from_slice(&known)?).await?);
+        }
+        let new = NewAccount { contact: &[], terms_of_service_agreed: true, only_return_existing: false };
+        let (account, credentials) = builder.create(&new, self.settings.directory.to_string(), None).await?;
+        disk::replace(&self.account_file(), &serde_json::to_vec(&credentials)?)?;
+        Ok(account)
+    }
+
+    fn offer(&self, proof: Option<CertifiedKey>) {
+        self.current
+            .send_replace(Resolver { key: self.key.clone(), proof: proof.map(Arc::new) }.into_config());
+    }
+
+    fn report(&self, outlook: &watch::Sender<Outlook>, failure: Option<&Failure>) {
+        let (name, failure) = (self.settings.domain.clone(), failure.map(ToString::to_string));
+        outlook.send_modify(|outlook| {
+            outlook.certificates.retain(|certificate| certificate.name != name);
+            outlook.certificates.push(Certificate { name, validity: self.validity(), failure });
+        });
+    }
+
+    fn validity(&self) -> Option<Span> {
+        tls::validity(self.key.as_ref()?)
+    }
+
+    fn read(&self) -> Result<Arc<CertifiedKey>, tls::Error> {
+        tls::load(&Tls { cert: self.certificate_file(), key: self.certificate_file() }).map(Arc::new)
+    }
+
+    fn certificate_file(&self) -> PathBuf {
+        self.dir.join(format!("{}.pem", self.settings.domain))
+    }
+
+    fn account_file(&self) -> PathBuf {
+        self.dir.join("account.json")
+    }
+}
+
+/// When a third of its life is left.
+fn is_due(validity: Option<Span>, now: Timestamp) -> bool {
+    validity.is_none_or(|Span { start, end }| end.since(now) <= end.since(start) / 3)
+}
+
+/// The certificate that shows the authority that this server has the name.
+fn proof(domain: &str, digest: &[u8]) -> Result<CertifiedKey, Failure> {
+    let (key, mut params) =
+        (rcgen::KeyPair::generate()?, rcgen::CertificateParams::new([domain.to_owned()])?);
+    params.custom_extensions = vec![rcgen::CustomExtension::new_acme_identifier(digest)];
+    let signer = rustls::crypto::aws_lc_rs::sign::any_supported_type(&PrivateKeyDer::Pkcs8(
+        key.serialize_der().into(),
+    ))?;
+    // Not parsed again: its critical extension is known only to authorities.
+    Ok(CertifiedKey::new(vec![params.self_signed(&key)?.der().clone()], signer))
+}
+
+/// Why a check failed, where the order itself does not say.
+async fn refusal(order: &mut Order) -> Option<String> {
+    let mut authorizations = order.authorizations();
+    let mut authorization = authorizations.next().await?.ok()?;
+    let state = authorization.refresh().await.ok()?;
+    state.challenges.iter().find_map(|challenge| challenge.error.as_ref()).map(ToString::to_string)
+}
+
+#[derive(Debug, Default)]
+struct Resolver {
+    key: Option<Arc<CertifiedKey>>,
+    /// During a check.
+    proof: Option<Arc<CertifiedKey>>,
+}
+
+impl Resolver {
+    fn into_config(self) -> Arc<ServerConfig> {
+        let protocol = self.proof.is_some().then(|| CHALLENGE_PROTOCOL.to_vec());
+        let mut config = tls::server_config(Arc::new(self));
+        config.alpn_protocols.extend(protocol);
+        Arc::new(config)
+    }
+}
+
+impl ResolvesServerCert for Resolver {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        let is_check = hello.alpn().is_some_and(|protocols| protocols.eq([CHALLENGE_PROTOCOL]));
+        if is_check { self.proof.clone() } else { self.key.clone() }
+    }
+}
+
+/// The library's own client would not use the server's proxy.
+struct Client(reqwest::Client);
+
+impl instant_acme::HttpClient for Client {
+    fn request(
+        &self,
+        request: http::Request<BodyWrapper<Bytes>>,
+    ) -> BoxFuture<'static, Result<BytesResponse, instant_acme::Error>> {
+        let client = self.0.clone();
+        Box::pin(async move {
+            let failed =
+                |error: reqwest::Error| instant_acme::Error::Other(http_client::causes(&error).into());
+            let (head, body) = request.into_parts();
+            let Ok(body) = body.collect().await;
+            let request = http::Request::from_parts(head, body.to_bytes()).try_into().map_err(failed)?;
+            let response = http::Response::from(client.execute(request).await.map_err(failed)?);
+            Ok(response.map(|body| Limited::new(body, RESPONSE_BYTES_MAX)).into())
+        })
+    }
+}
