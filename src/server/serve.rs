@@ -3,6 +3,7 @@
 mod endpoints;
 mod forwarding;
 mod polling;
+mod reload;
 mod reporting;
 
 use std::path::Path;
@@ -30,6 +31,7 @@ use tokio_util::sync::CancellationToken;
 use url::Url;
 use uuid::Uuid;
 
+use self::reload::Reloader;
 use super::config::Config;
 use super::listen::Listener;
 use super::signals::{SignalAction, Signals};
@@ -97,7 +99,8 @@ pub(super) async fn serve(
             .await?;
     let first = server.first_start(&options).await?;
     let router = server.start_endpoints(&options.config, mail)?;
-    server.start_self_monitor(&options.config)?;
+    let self_monitor = server.start_self_monitor(&options.config)?;
+    let mut reloader = Reloader::new(options.config_file.clone(), certificates, self_monitor);
     server.start_forwarding(&options.config);
     server.start_backups(&options.data);
     if let Some(renewal) = renewal {
@@ -135,7 +138,7 @@ pub(super) async fn serve(
     let hint = || "try it in another terminal: pd status".to_owned();
     terminal::print_line(&first.map_or_else(hint, |founded| founded.hint()));
     while signals.next().await == SignalAction::Reload {
-        certificates.reload(&options.config);
+        reloader.reload(&server);
     }
     systemd::notify(NotifyState::Stopping);
     tracing::info!("draining; a second signal ends at once");
@@ -280,6 +283,7 @@ impl Server {
             problem: problem.subscribe(),
             active_fault: faults.active.subscribe(),
             outlook,
+            reload_hint: watch::Sender::new(None),
             config: watch::Sender::new(Arc::new(config.clone())),
             shutdown: serving.clone(),
         });

@@ -1,4 +1,4 @@
-//! Signals: the first SIGTERM or SIGINT drains, the second exits at once; SIGHUP reloads the certificate.
+//! Signals: the first SIGTERM or SIGINT drains, the second exits at once; SIGHUP reloads the configuration.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 

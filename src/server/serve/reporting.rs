@@ -6,6 +6,7 @@ use pd_api::TokenUses;
 use pd_pipeline::self_monitor::SelfMonitor;
 use pd_wire::status::Process;
 use tokio::sync::{oneshot, watch};
+use tokio_util::sync::DropGuard;
 
 use super::Server;
 use crate::Error;
@@ -53,8 +54,9 @@ impl Server {
         handle
     }
 
-    /// Starts self-monitoring, until the shutdown.
-    pub(super) fn start_self_monitor(&self, config: &Config) -> Result<(), Error> {
+    /// Starts self-monitoring, until the shutdown or until the result is dropped.
+    pub(super) fn start_self_monitor(&self, config: &Config) -> Result<DropGuard, Error> {
+        let stop = self.serving.child_token();
         let host = Arc::new(LocalMonitorHost::new(
             config.watch.clone(),
             &config.deliver.proxy,
@@ -70,12 +72,10 @@ impl Server {
             ids: Arc::clone(&self.world.ids),
             settings: local_monitor_host::settings(&config.watch, &self.data_dir.node),
             reporter: self.heartbeat.clone(),
-            shutdown: self.serving.clone(),
+            shutdown: stop.clone(),
         };
         tokio::spawn(monitor.run());
-        tokio::spawn(
-            self.serving.clone().run_until_cancelled_owned(async move { host.compare_clock().await }),
-        );
-        Ok(())
+        tokio::spawn(stop.clone().run_until_cancelled_owned(async move { host.compare_clock().await }));
+        Ok(stop.drop_guard())
     }
 }

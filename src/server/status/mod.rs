@@ -61,6 +61,8 @@ pub(super) struct StatusSources {
     pub(super) outlook: watch::Sender<Outlook>,
     /// In force.
     pub(super) config: watch::Sender<Arc<Config>>,
+    /// How the file differs from that, as of the last reload.
+    pub(super) reload_hint: watch::Sender<Option<String>>,
     pub(super) shutdown: CancellationToken,
 }
 
@@ -93,6 +95,7 @@ impl StatusSources {
             .collect();
         hints.extend(parked);
         hints.extend(self.problem.borrow().clone());
+        hints.extend(self.reload_hint.borrow().clone());
         hints.extend(
             self.active_fault
                 .borrow()

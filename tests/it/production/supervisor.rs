@@ -83,3 +83,24 @@ fn a_restart_on_a_passed_socket_refuses_no_sender() {
     assert_eq!(activate(&rig, &socket, "127.0.0.1:1").0.wait().unwrap().code(), Some(2));
     has(&std::fs::read_to_string(rig.home().join("log")).unwrap(), &[&address, "ListenStream"]);
 }
+
+#[test]
+fn a_reload_applies_what_is_safe_and_keeps_the_old_after_a_mistake() {
+    let (rig, monitor) = (start("node = 'pd-1'"), pd_kit::doubles::http::Server::start());
+    let reload = |config: &str, hint: &str| {
+        std::fs::write(rig.home().join("pd.toml"), config).unwrap();
+        rig.signal(Signal::HUP);
+        rig.wait_until(hint, LIMIT, || {
+            rig.get("/status").json()["status"]["hints"].to_string().contains(hint)
+        });
+    };
+    let watch = format!("[watch]\nheartbeat = '{}'\nheartbeat_every = '1s'\n", monitor.url());
+    let backup = format!("[backup]\ndir = '{}/backups'\n", rig.home().display());
+    reload(&format!("node = 'pd-2'\n{watch}{backup}"), "wait for a restart: node\"");
+    monitor.wait_for(1, LIMIT);
+    rig.wait_until("a backup is made", LIMIT, || rig.shell("ls backups/pd-*/key").status.success());
+    reload("[watch]\nhartbeat = 1", "did you mean `heartbeat`?");
+    reload("[deliver.telegram]\ntoken_file = 'missing'", "cannot read missing");
+    monitor.wait_for(monitor.requests().len() + 2, LIMIT);
+    assert_eq!(rig.trigger("still served").status, 202);
+}
