@@ -89,6 +89,7 @@ pub(crate) fn run(file: Option<PathBuf>) {
         Listener {
             sockets: vec![listen::Socket { listener, tls: None }],
             has_successor: false,
+            trusted_proxies: Vec::new(),
             router,
             connections: 10_000,
             client_timeout: std::time::Duration::from_secs(20),

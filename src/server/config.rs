@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use instant_acme::LetsEncrypt;
 use pd_base::config::{
-    Error, Reader, Section, StoreUrl, Stores, http_url, mailbox, path, size, stores, url, within,
+    Cidr, Error, Reader, Section, StoreUrl, Stores, http_url, mailbox, path, size, stores, url, within,
 };
 use pd_base::encoding;
 use pd_base::time::parse_time_of_day;
@@ -32,6 +32,8 @@ pub struct Config {
     pub node: Option<String>,
     /// The data directory, unless the command line names one.
     pub data: Option<PathBuf>,
+    /// Reverse proxies whose `X-Forwarded-For` is believed.
+    pub trusted_proxies: Vec<Cidr>,
     /// A certificate in files.
     pub tls: Option<Tls>,
     /// A certificate that the server gets by itself.
@@ -184,6 +186,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
     let (public_url, html_origin) = (top.text("public_url", link), top.text("html_origin", link));
     let node = top.text("node", node);
     let data = top.text("data", absolute_path);
+    let trusted_proxies = top.texts("trusted_proxies", str::parse).unwrap_or_default();
     let (tls, acme, tls_listen) = tls(&mut top.section("tls"), public_url.as_ref());
     let smtp = smtp(&mut top.section("smtp"), tls.as_ref());
     let mut cloudwatch = top.section("cloudwatch");
@@ -205,6 +208,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
         html_origin,
         node,
         data,
+        trusted_proxies,
         tls,
         acme,
         tls_listen,

@@ -109,25 +109,18 @@ pub(super) async fn serve(
             renewal.run(proxy, outlook, Arc::clone(&server.world.clock), Arc::clone(&server.world.ids));
         tokio::spawn(server.serving.clone().run_until_cancelled_owned(renewing));
     }
-    let listening = tokio::spawn(
-        server.loops.watch(
-            "listener",
-            Listener {
-                sockets: listeners
-                    .into_iter()
-                    .map(|listener| Socket { listener, tls: tls.clone() })
-                    .collect(),
-                has_successor: sockets.outlive_process(),
-                router,
-                connections: usize::try_from(options.config.limits.connections).unwrap_or(usize::MAX >> 4),
-                client_timeout: options.config.limits.client_timeout,
-                counts: Arc::clone(&server.sources.load.connections),
-                clock: Arc::clone(&server.world.clock),
-                shutdown: serving.clone(),
-            }
-            .run(),
-        ),
-    );
+    let listener = Listener {
+        sockets: http,
+        has_successor: sockets.outlive_process(),
+        trusted_proxies: options.config.trusted_proxies.clone(),
+        router,
+        connections: usize::try_from(options.config.limits.connections).unwrap_or(usize::MAX >> 4),
+        client_timeout: options.config.limits.client_timeout,
+        counts: Arc::clone(&server.sources.load.connections),
+        clock: Arc::clone(&server.world.clock),
+        shutdown: server.serving.clone(),
+    };
+    let listening = tokio::spawn(server.loops.watch("listener", listener.run()));
     tokio::spawn(server.loops.clone().feed_watchdog());
     systemd::notify(NotifyState::Ready);
     terminal::print_line(&format!(

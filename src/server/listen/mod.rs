@@ -2,6 +2,7 @@
 //! refused; clients that send nothing are disconnected after a timeout.
 
 pub(crate) mod acme;
+mod client_address;
 pub(crate) mod connections;
 pub(crate) mod http_bodies;
 pub(crate) mod loading_gate;
@@ -30,6 +31,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use pd_base::clock::{SharedClock, within};
+use pd_base::config::Cidr;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
@@ -84,6 +86,8 @@ pub struct Listener {
     pub sockets: Vec<Socket>,
     /// Whether new connections wait for the next process once this one accepts no more.
     pub has_successor: bool,
+    /// Reverse proxies that may say who their client is.
+    pub trusted_proxies: Vec<Cidr>,
     pub router: Router,
     /// At most this many connections are open at a time.
     pub connections: usize,
@@ -131,6 +135,7 @@ impl ConnectionCounts {
 
 /// What all connections share.
 struct Site {
+    trusted_proxies: Vec<Cidr>,
     router: Router,
     shutdown: CancellationToken,
 }
@@ -157,7 +162,11 @@ impl Listener {
                 self.counts.open.store(open as u64, Relaxed);
             }
         };
-        let site = Arc::new(Site { router: self.router.clone(), shutdown: self.shutdown.clone() });
+        let site = Arc::new(Site {
+            trusted_proxies: self.trusted_proxies.clone(),
+            router: self.router.clone(),
+            shutdown: self.shutdown.clone(),
+        });
         let accepting = async |socket: &Socket| {
             loop {
                 let Some((stream, local)) = self.accept(&socket.listener, &table).await else { continue };
@@ -251,7 +260,7 @@ async fn serve(
     end: CloseSignal,
 ) {
     let _place = TableEntry(entry.clone());
-    let peer = stream.peer_addr().ok().map(ConnectInfo);
+    let peer = stream.peer_addr().ok();
     let serving = async {
         let Some(tls) = tls else { return serve_http(&http, stream, peer, &site, &entry, &end).await };
         let stream = tokio::select! {
@@ -283,7 +292,7 @@ impl Drop for TableEntry {
 async fn serve_http<I>(
     http: &Http,
     stream: I,
-    peer: Option<ConnectInfo<SocketAddr>>,
+    peer: Option<SocketAddr>,
     site: &Arc<Site>,
     entry: &ConnectionHandle,
     end: &CloseSignal,
@@ -300,7 +309,8 @@ where
             request.version() == Version::HTTP_11 && !request.headers().contains_key(header::EXPECT);
         let mut request = request.map(|body| RequestBody::new(body, entry));
         if let Some(peer) = peer {
-            request.extensions_mut().insert(peer);
+            let client = client_address::client_address(peer, request.headers(), &site.trusted_proxies);
+            request.extensions_mut().insert(ConnectInfo(client));
         }
         let unread = if says_all { request.body().unread() } else { UnreadBody::default() };
         let (is_http1, site) = (request.version() != Version::HTTP_2, Arc::clone(site));
