@@ -40,6 +40,24 @@ pub struct Process {
     pub providers: Vec<Provider>,
     /// Problems that need attention although the process is ready.
     pub hints: Vec<String>,
+    /// Null: a release that does not report them.
+    pub safeguards: Option<Safeguards>,
+}
+
+/// What a process has against failures that it cannot page for itself.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Safeguards {
+    /// Whether another system would miss it.
+    pub has_heartbeat: bool,
+    /// Whether its clock is compared with another.
+    pub compares_clock: bool,
+    /// Null: its stores are a cluster.
+    pub makes_backups: Option<bool>,
+    /// ISO 8601, like the next.
+    pub last_backup_at: Option<String>,
+    /// When the first of its certificates ends.
+    pub certificate_until: Option<String>,
 }
 
 /// A provider of messages, such as a mail relay or Twilio.

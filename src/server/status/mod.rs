@@ -23,7 +23,9 @@ use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Statuses};
 use pd_pipeline::self_monitor::outlook::{Condition, Outlook};
 use pd_pipeline::stage::{self, Handle, WorkKind};
-use pd_wire::status::{Health, Job, OVERDUE_SECONDS, Process, ProcessReport, Stage, Store, StoreNode};
+use pd_wire::status::{
+    Health, Job, OVERDUE_SECONDS, Process, ProcessReport, Safeguards, Stage, Store, StoreNode,
+};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -127,6 +129,20 @@ impl StatusSources {
             providers: self.transports.statuses(),
             jobs: self.scheduled.borrow().iter().map(|(name, status)| job_status(name, status)).collect(),
             hints,
+            safeguards: Some(self.safeguards()),
+        }
+    }
+
+    fn safeguards(&self) -> Safeguards {
+        let (config, outlook) = (self.config.borrow(), self.outlook.borrow());
+        let (watch, has_files) = (&config.watch, matches!(self.kind, StoreKind::Files(_)));
+        let ends = outlook.certificates.iter().map(|it| it.validity.map(|validity| validity.end));
+        Safeguards {
+            has_heartbeat: watch.heartbeat.is_some(),
+            compares_clock: !has_files || watch.heartbeat.is_some() || watch.clock_url.is_some(),
+            makes_backups: has_files.then(|| config.backup.is_some()),
+            last_backup_at: outlook.backups.as_ref().and_then(|it| it.latest_at).map(Timestamp::to_iso),
+            certificate_until: ends.min().flatten().map(Timestamp::to_iso),
         }
     }
 

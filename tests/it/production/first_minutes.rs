@@ -90,3 +90,22 @@ fn root_checks_with_the_rights_of_the_servers_user() {
     has(&ends(&rig, 2, check), &["token", "Permission denied"]);
     run(&rig, &format!("chown 65534 token; {check}"));
 }
+
+#[test]
+fn the_doctor_names_missing_safeguards() {
+    let mut rig = start("");
+    let doctor = |rig: &pd_kit::rig::Rig| String::from_utf8(rig.pd(&["doctor"]).stdout).unwrap();
+    has(
+        &doctor(&rig),
+        &["set `heartbeat` in [watch]", "set `clock_url` in [watch]", "set `dir` in [backup]"],
+    );
+    let monitor = pd_kit::doubles::http::Server::start();
+    rig.configure(&format!(
+        "[watch]\nheartbeat = '{}'\n[backup]\ndir = '{}/b'",
+        monitor.url(),
+        rig.home().display()
+    ));
+    rig.restart();
+    rig.wait_until("a backup is there", super::LIMIT, || doctor(&rig).contains("made and checked at"));
+    assert!(!doctor(&rig).contains("nobody notices"));
+}

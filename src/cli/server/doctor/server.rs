@@ -7,7 +7,7 @@ use pd_client::contexts::Prompting;
 use pd_client::{Client, Error, Request, Target, Timeouts};
 use pd_wire::rest::analysis::Check;
 use pd_wire::rest::user::User;
-use pd_wire::status::{Process, Provider, Stage, Status, Store};
+use pd_wire::status::{Process, Provider, Safeguards, Stage, Status, Store};
 
 use super::Finding;
 use crate::error::{TOKEN_HINT, report};
@@ -120,6 +120,7 @@ async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
     findings.extend(clock(&status, asked, session.clock().now()));
     findings.push(version(&status));
     findings.extend(status_findings(&status));
+    findings.extend(status.process.safeguards.iter().flat_map(safeguards));
     let check = Request::get("/check").with("weeks", "4");
     match client.one::<Check>(&check).await {
         Ok(check) => findings.extend(policy_findings(&check)),
@@ -216,6 +217,39 @@ fn status_findings(status: &Status) -> Vec<Finding> {
     for hint in &process.hints {
         findings.push(Finding::warn("hint", hint, "`pd status` has more"));
     }
+    findings
+}
+
+fn safeguards(has: &Safeguards) -> Vec<Finding> {
+    let mut findings = vec![match has.has_heartbeat {
+        true => Finding::ok("watch", "another system gets the server's heartbeat"),
+        false => Finding::warn(
+            "watch",
+            "nobody notices if the server's machine is down",
+            "set `heartbeat` in [watch]",
+        ),
+    }];
+    if !has.compares_clock {
+        findings.push(Finding::warn(
+            "watch",
+            "nobody notices if the server's clock is wrong",
+            "set `clock_url` in [watch]",
+        ));
+    }
+    findings.extend(has.makes_backups.map(|makes_backups| match (makes_backups, &has.last_backup_at) {
+        (false, _) => Finding::warn(
+            "backup",
+            "the server makes none",
+            "set `dir` in [backup], unless a job runs `pd backup`",
+        ),
+        (true, None) => {
+            Finding::warn("backup", "there is none yet", "`pd status` shows why, if one has failed")
+        }
+        (true, Some(at)) => Finding::ok("backup", format!("the latest was made and checked at {at}")),
+    }));
+    findings.extend(
+        has.certificate_until.as_ref().map(|until| Finding::ok("certificate", format!("ends at {until}"))),
+    );
     findings
 }
 
