@@ -172,7 +172,10 @@ impl Session {
         let name = context.as_deref().or(contexts.current()).ok_or_else(|| {
             CliError::usage(
                 "no server is set up",
-                "start one with `pd serve`, or name one: `pd context add NAME --url URL --token-file FILE`",
+                match Path::new(crate::server::serve::SYSTEM_CONFIG).exists() {
+                    true => "`sudo pd setup` finds the one on this machine; or `pd context add NAME --url URL --token-file FILE`",
+                    false => "start one with `pd serve`, or name one: `pd context add NAME --url URL --token-file FILE`",
+                },
             )
         })?;
         Ok(contexts.get(name)?)

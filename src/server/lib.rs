@@ -31,6 +31,7 @@ pub use crate::startup::format_upgrade::Backup;
 pub use crate::startup::local_tokens::{TOKEN_REQUESTS, TokenRequest};
 pub use crate::startup::startup_secrets::REVOKED_TOKENS;
 pub use error::Error;
+pub use pd_channels::receivers::is_public;
 pub use stores::NotAFile;
 pub(crate) use stores::{archive_path, journal_path};
 

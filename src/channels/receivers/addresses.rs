@@ -48,7 +48,7 @@ impl AddressPolicy {
     }
 }
 
-pub(super) fn is_public(address: IpAddr) -> bool {
+pub fn is_public(address: IpAddr) -> bool {
     kind(address).is_none()
 }
 

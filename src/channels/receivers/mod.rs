@@ -17,6 +17,7 @@ use pd_pipeline::notify::transport::Outcome;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Client, RequestBuilder, Response, StatusCode, Url, redirect};
 
+pub use self::addresses::is_public;
 use self::addresses::{AddressPolicy, ForbiddenAddress};
 use self::resolver::{Lookup, Resolver};
 use self::route::{LOOKUP_TIMEOUT, NoRoute, Route, Router};

@@ -1,14 +1,24 @@
-//! `pd setup`: ten questions, a plan, and a test page.
+//! `pd setup`: questions, a plan, and a test page.
 
-use std::io::IsTerminal as _;
+mod ask;
+mod first_user;
+mod machine;
+mod server_settings;
+
+use std::time::Duration;
 
 use pd_base::address;
 use pd_base::integration::IntegrationKind;
+use pd_client::{Client, Request, Secret};
 use pd_import::layers::{DAY, WEEK, length};
 use pd_wire::configuration::{
     Configuration, Integration, Layer, Level, Policy, Rule, Schedule, Service, Target, User,
 };
+use pd_wire::status::Status;
 
+use self::ask::ask;
+use self::first_user::FirstUser;
+use self::server_settings::ServerSettings;
 use super::{apply, export};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
@@ -17,25 +27,46 @@ use crate::on_call::team;
 use crate::on_call::user::contact;
 use crate::on_call::user::create::{add_wakers, new_user};
 use crate::output::escape;
+use crate::server::serve::InstallationArgs;
 use crate::session::Session;
 use crate::time_args::{self, WallClock};
 
 const WARNINGS_RULE: &str = "warnings wake";
 
+/// How long to wait for the first certificate.
+const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Set up a team by answering ten questions
 ///
-/// Shows the plan, creates the users, a schedule, an escalation policy and a service, and sends a test page. Without a
-/// terminal it reads one answer from each line of standard input.
+/// Shows the plan, creates the users, a schedule, an escalation policy and a service, and sends a test page. The user of the
+/// server's first start becomes you. Without a terminal it reads one answer from each line of standard input.
+///
+/// On the server's machine it needs no token. If it may change the server's configuration, it also asks for the public
+/// address and for the providers of messages, writes them there, and restarts the service.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd setup\n  $ pd setup --dry-run")]
 pub(crate) struct Args {
     #[command(flatten)]
+    place: InstallationArgs,
+    #[command(flatten)]
     dry: DryRun,
 }
 
+struct Answers {
+    lines: Configuration,
+    /// Who has given them.
+    person: User,
+    service: String,
+}
+
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    machine::sign_in(session, &args.place)?;
     let client = session.client().await?;
-    let (lines, user, service) = questions(session, &export::current(&client).await?)?;
+    let known = export::current(&client).await?;
+    let Answers { lines, person, service } = questions(session, &known)?;
+    let file = machine::config_file(&args.place, &client).filter(|_| ask::has_more_answers());
+    let settings = file.map(|file| ServerSettings::ask(session, file, &person)).transpose()?;
+    let first_user = FirstUser::find(&client, &known, &person).await?;
     apply::apply_lines(session, &client, lines.clone(), true).await?;
     session.out.note(
         "events of the severity info, such as Opsgenie's P5, get low urgency, which is e-mail for new users; all others wake",
@@ -43,13 +74,26 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     session.out.note(&escape(&format!(
         "for quiet warnings, too: pd rule remove '{WARNINGS_RULE}' --service '{service}'"
     )));
+    let of_server = settings.as_ref().and_then(ServerSettings::describe);
+    first_user
+        .iter()
+        .map(|it| it.describe(&person))
+        .chain(of_server.clone())
+        .for_each(|text| session.out.note(&text));
     if args.dry.is_set() {
         return Ok(Exit::Ok);
     }
     if !session.out.confirm("Create this?")? {
         return Err(CliError::failed("nothing was done").into());
     }
-    apply::apply_lines(session, &client, lines, false).await?;
+    // First what is most likely to fail, and can be taken back.
+    if let Some(settings) = settings.filter(|_| of_server.is_some()) {
+        configure_server(session, &client, &settings).await?;
+    }
+    let client = session.client().await?;
+    create_team(session, &client, lines, first_user, &person).await?;
+    let (client, user) = (session.client().await?, person.email);
+    remember_routing_key(session, &client, &service).await?;
     session
         .out
         .note(&escape(&format!("to connect your monitoring: pd integration show '{service}' monitoring")));
@@ -64,11 +108,86 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     Ok(tested)
 }
 
-/// With the first user's address, and the service's name.
-fn questions(
+async fn create_team(
     session: &mut Session,
-    known: &Configuration,
-) -> anyhow::Result<(Configuration, String, String)> {
+    client: &Client,
+    lines: Configuration,
+    first_user: Option<FirstUser>,
+    person: &User,
+) -> anyhow::Result<()> {
+    let Some(first_user) = first_user else {
+        return apply::apply_lines(session, client, lines, false).await.map(drop);
+    };
+    first_user.rename(client, person).await?;
+    apply::apply_lines(session, client, lines, false).await?;
+    first_user.finish(client, person).await?;
+    if first_user.is_taken_over() {
+        machine::become_owner(session, client, &person.email).await?;
+    }
+    Ok(())
+}
+
+/// So that `pd trigger` works in a context that has no key yet.
+async fn remember_routing_key(session: &mut Session, client: &Client, service: &str) -> anyhow::Result<()> {
+    if client.target().routing_key.is_some() {
+        return Ok(());
+    }
+    let id = crate::lookup::id(client, pd_base::kind::Kind::Service, service).await?;
+    let request = Request::get(format!("/services/{id}/integrations"));
+    let integrations = client.many::<pd_wire::rest::integration::Integration>(&request).await?;
+    let key = integrations.first().map(|it| Secret::new(&it.integration_key));
+    machine::change_context(session, client, |context| context.routing_key = key)
+}
+
+async fn configure_server(
+    session: &mut Session,
+    client: &Client,
+    settings: &ServerSettings,
+) -> anyhow::Result<()> {
+    settings.write()?;
+    if !machine::is_service(&settings.file) {
+        session.out.note("the configuration is written, and applies once you have restarted the server");
+        return Ok(());
+    }
+    if !machine::restart_service() {
+        settings.take_back()?;
+        machine::restart_service();
+        let message = "the server does not start with the new configuration, so it has its old one again; no team was created";
+        return Err(CliError::refused(message, "`journalctl -u pd` shows why").into());
+    }
+    session.out.note("the configuration is written, and the server has restarted");
+    let config = settings.config()?;
+    machine::change_context(session, client, |context| context.urls = vec![machine::local_url(&config)])?;
+    match &config.acme {
+        Some(acme) => wait_for_certificate(session, &acme.domain).await,
+        None => Ok(()),
+    }
+}
+
+/// Pages go out without one, so this only reports.
+async fn wait_for_certificate(session: &mut Session, domain: &str) -> anyhow::Result<()> {
+    let (client, began) = (session.client().await?, session.clock().monotonic());
+    let problem = loop {
+        let process = client.one::<Status>(&Request::get("/status")).await?.into_inner().process;
+        if process.safeguards.is_some_and(|it| it.certificate_until.is_some()) {
+            session.out.note(&format!("the server has a certificate for {domain}"));
+            return Ok(());
+        }
+        match process.hints.into_iter().find(|hint| hint.contains(domain)) {
+            Some(hint) => break escape(&hint),
+            None if session.clock().monotonic() - began > CERTIFICATE_TIMEOUT => {
+                break "there is no certificate yet".to_owned();
+            }
+            None => session.clock().sleep(Duration::from_secs(1)).await,
+        }
+    };
+    session.out.warn(&format!(
+        "{problem}; {domain} must lead to this machine, with port 443 open. The server tries again"
+    ));
+    Ok(())
+}
+
+fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Answers> {
     let now = session.now();
     let taken = known
         .teams
@@ -83,14 +202,14 @@ fn questions(
             WallClock::of(Some(it), None, now)
         })?;
     let zone = clock.zone_name()?;
-    // Users who exist keep their rules.
+    // Users who exist keep their rules, unless these reach only the console.
     let user = |typed: &str| {
         new_user(typed.trim(), zone).map(|new| {
             known
                 .users
                 .iter()
                 .flatten()
-                .find(|it| it.email.eq_ignore_ascii_case(&new.email))
+                .find(|it| it.email.eq_ignore_ascii_case(&new.email) && !first_user::has_console_only(it))
                 .cloned()
                 .unwrap_or(new)
         })
@@ -105,8 +224,9 @@ fn questions(
     let others: Vec<User> = ask(session, "5. Who else takes turns? Addresses with commas:", "", |it| {
         it.split([',', ';']).filter(|it| !it.trim().is_empty()).map(user).collect()
     })?;
-    let you = first.email.clone();
-    let users: Vec<_> = [first].into_iter().chain(others.into_iter().filter(|it| it.email != you)).collect();
+    let person = first.clone();
+    let users: Vec<_> =
+        [first].into_iter().chain(others.into_iter().filter(|it| it.email != person.email)).collect();
     let emails: Vec<_> = users.iter().map(|it| it.email.clone()).collect();
     let (turn, working_days) =
         ask(session, "6. How long is a turn? week, day, working day, or such as 12h:", "week", turn)?;
@@ -136,7 +256,8 @@ fn questions(
         .map(|targets| Level { delay: length(wait), targets, ..Level::default() })
         .collect();
     let (teams, layers) = (Some(vec![name.clone()]), vec![Layer { working_days, ..layer }]);
-    let lines = Configuration {
+    let own_service = first_user::own_service(known, &name);
+    let mut lines = Configuration {
         users: Some(users),
         schedules: Some(vec![Schedule {
             name: name.clone(),
@@ -169,40 +290,8 @@ fn questions(
         teams: Some(vec![team::new_team(name, emails)]),
         ..Configuration::default()
     };
-    Ok((lines, you, service))
-}
-
-/// Asks again on a terminal. In a pipe, the next line would be the answer to another question.
-fn ask<T>(
-    session: &mut Session,
-    question: &str,
-    default: &str,
-    read: impl Fn(&str) -> anyhow::Result<T>,
-) -> anyhow::Result<T> {
-    if std::io::stdin().is_terminal() && !session.out.can_prompt() {
-        return Err(
-            CliError::usage("`pd setup` cannot ask here", "allow prompts, or pipe the answers in").into()
-        );
-    }
-    loop {
-        session.out.note(&if default.is_empty() {
-            question.to_owned()
-        } else {
-            format!("{question} [{default}]")
-        });
-        let mut line = String::new();
-        if std::io::stdin().read_line(&mut line)? == 0 {
-            return Err(CliError::usage(
-                "the answers have ended; nothing was done",
-                "give one line for each question",
-            )
-            .into());
-        }
-        match read(Some(line.trim()).filter(|it| !it.is_empty()).unwrap_or(default)) {
-            Err(error) if session.out.can_prompt() => _ = session.report_error(&error),
-            answer => return answer,
-        }
-    }
+    lines.services.get_or_insert_default().extend(own_service);
+    Ok(Answers { lines, person, service })
 }
 
 fn unused(name: &str, taken: &[&String]) -> anyhow::Result<String> {

@@ -109,3 +109,78 @@ fn the_doctor_names_missing_safeguards() {
     rig.wait_until("a backup is there", super::LIMIT, || doctor(&rig).contains("made and checked at"));
     assert!(!doctor(&rig).contains("nobody notices"));
 }
+
+/// The ten answers about a team.
+fn team(person: &str, waker: &str) -> String {
+    format!("ops\nEurope/Berlin\n{person}\n{waker}\nkim@example.org\n\n\n\nshop\nwebhook\n")
+}
+
+#[test]
+fn the_first_user_becomes_a_person_whom_the_servers_own_incidents_reach() {
+    let (rig, phone) = (start("[deliver.ntfy]\nallow = '127.0.0.1'"), pd_kit::doubles::http::Server::start());
+    let answers = team("Lena Vogt <lena@example.org>", &phone.url());
+    has(
+        &run(&rig, &format!("printf '{answers}' | pd setup --dry-run; pd user show me")),
+        &["ann@localhost, becomes Lena Vogt"],
+    );
+    assert_eq!(run(&rig, "pd user list --jq '.[].email'"), "ann@localhost\n");
+    run(&rig, &format!("printf '{answers}' | pd setup"));
+    assert_eq!(run(&rig, "pd user list --jq '.[].email'"), "kim@example.org\nlena@example.org\n");
+    let me = run(&rig, "pd user show me; pd user last-resort");
+    has(&me, &["owner, times in Europe/Berlin", "the last resort is Lena Vogt"]);
+    assert!(!me.contains("console"), "{me}");
+    assert_eq!(run(&rig, "pd service show pd --jq .escalation_policy.summary"), "ops\n");
+    run(&rig, "pd trigger 'of the server' --service pd");
+    let has_rung =
+        || phone.requests().iter().any(|it| String::from_utf8_lossy(&it.body).contains("of the server"));
+    rig.wait_until("the telephone rings", super::LIMIT, has_rung);
+}
+
+#[test]
+fn somebody_who_has_a_user_already_becomes_the_last_resort() {
+    let rig = start("");
+    run(&rig, "pd user create 'Lena Vogt <lena@example.org>'");
+    ends(&rig, 1, &format!("printf '{}' | pd setup", team("lena@example.org", "")));
+    has(&run(&rig, "pd user last-resort; pd user list"), &["the last resort is Lena Vogt", "ann@localhost"]);
+}
+
+#[test]
+fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
+    let rig = start("");
+    let (address, data) = (&rig.context().address, rig.data().display());
+    std::fs::write(
+        rig.home().join("server.toml"),
+        format!("# ours\nlisten = '{address}'\ndata = '{data}'\n"),
+    )
+    .unwrap();
+    let sid = format!("AC{}", "0".repeat(32));
+    let server = format!(
+        "pd.example.com\n\n{sid}\nthe-token\n+49 30 23125000\nsmtps://127.0.0.1\n\nlena\nthe-password\n"
+    );
+    let answers = team("Lena <lena@example.org>", "+49 30 23125001") + &server;
+    // No provider is in force before the restart.
+    let said = ends(&rig, 1, &format!("rm -r config; printf '{answers}' | pd setup --config server.toml"));
+    has(
+        &said,
+        &["found the server on this machine", "[tls] acme = \"letsencrypt\"", "once you have restarted"],
+    );
+    let written = run(&rig, "cat server.toml; stat -c %a twilio-token; pd config check --config server.toml");
+    has(
+        &written,
+        &[
+            "# ours",
+            "public_url = \"https://pd.example.com\"",
+            "[deliver.twilio]",
+            "from = \"pd@example.org\"",
+            "640",
+        ],
+    );
+    assert!(!said.contains("the-password") && !written.contains("the-password"));
+    assert_eq!(run(&rig, "cat twilio-token smtp-password"), "the-tokenthe-password");
+    let after = run(
+        &rig,
+        "pd user show me; pd key list; pd trigger hello --dedup-key hello; pd ack hello; pd show hello",
+    );
+    has(&after, &["lena@example.org", "on the server", "shop"]);
+    assert!(!after.contains("pd setup"), "{after}");
+}
