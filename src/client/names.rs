@@ -41,6 +41,23 @@ pub fn find<'v, T: Borrow<Value>>(found: &'v [T], name: &str) -> NameMatch<'v, T
         let is_whole = n < 2;
         let mut fitting: Vec<&T> =
             found.iter().zip(&objects).filter(|(_, object)| fits(object)).map(|(item, _)| item).collect();
+        // The user of a server's first start has a person's login name, and is rarely who is meant by it.
+        let is_first_user = |it: &AnyObject| {
+            it.email.as_ref().is_some_and(|email| email.to_lowercase() == format!("{folded}@localhost"))
+        };
+        if is_whole && objects.iter().any(|it| fits(it) && is_first_user(it)) {
+            let has_mailbox = |it: &AnyObject| {
+                it.email.as_ref().is_some_and(|email| email.to_lowercase().starts_with(&format!("{folded}@")))
+            };
+            let has_first_name = |it: &AnyObject| {
+                it.display_name().is_some_and(|name| name.to_lowercase().starts_with(&format!("{folded} ")))
+            };
+            let namesakes = found
+                .iter()
+                .zip(&objects)
+                .filter(|(_, it)| !fits(it) && (has_mailbox(it) || has_first_name(it)));
+            fitting.extend(namesakes.map(|(item, _)| item));
+        }
         match (fitting.len(), is_whole) {
             (0, _) => {}
             (1, true) => return NameMatch::Exact(fitting.remove(0)),

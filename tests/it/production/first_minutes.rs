@@ -184,3 +184,17 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
     has(&after, &["lena@example.org", "on the server", "shop"]);
     assert!(!after.contains("pd setup"), "{after}");
 }
+
+#[test]
+fn a_name_that_the_first_user_shares_with_a_person_is_asked_about() {
+    let rig = start("");
+    run(
+        &rig,
+        "pd user create anna@example.org; pd user show ann; pd user create 'Ann Lee <ann@example.org>'",
+    );
+    has(
+        &ends(&rig, 2, "pd schedule create primary --weekly ann,anna"),
+        &["ann@localhost", "ann@example.org"],
+    );
+    run(&rig, "pd schedule create primary --weekly ann@example.org,anna");
+}
