@@ -14,10 +14,16 @@ fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     let is_native = env::var_os("HOST") == env::var_os("TARGET");
     if is_native && env::var("PROFILE").is_ok_and(|profile| profile == "release") {
-        for option in OPTIONS.into_iter().filter(|option| works(option) == Some(true)) {
+        for option in OPTIONS.into_iter().filter(|option| is_portable(option) && works(option) == Some(true))
+        {
             println!("cargo::rustc-link-arg-bins={option}");
         }
     }
+}
+
+/// A linker of one's own may aim at an older glibc than this machine's, whose loader does not know packed relocations.
+fn is_portable(option: &str) -> bool {
+    env::var_os("RUSTC_LINKER").is_none() || !option.ends_with("pack-relative-relocs")
 }
 
 /// Whether an empty program links with this option, and then runs.
