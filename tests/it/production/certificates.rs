@@ -28,7 +28,7 @@ fn free_ports<const N: usize>() -> [u16; N] {
         .map(|socket| socket.local_addr().unwrap().port())
 }
 
-fn write_certificate(rig: &Rig, last_year: i32) {
+pub(super) fn write_certificate(rig: &Rig, last_year: i32) {
     let mut params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
     params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
     let key = rcgen::KeyPair::generate().unwrap();

@@ -53,3 +53,42 @@ fn a_server_that_is_gone_is_an_incident_of_the_other() {
     watched.up();
     watcher.wait_until("it is back", LIMIT, || status() == "up");
 }
+
+#[test]
+fn the_rules_and_the_dashboard_ask_only_for_what_a_server_has() {
+    let (mut rig, other) = (Rig::prepare(""), start(""));
+    super::certificates::write_certificate(&rig, 4000);
+    let tls = "[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '127.0.0.2:0'";
+    rig.configure(&format!(
+        "{tls}\n[watch]\nclock_url = '{}'\n[backup]\ndir = '{}/b'",
+        other.url(),
+        rig.home().display()
+    ));
+    rig.up();
+    let files = [
+        include_str!("../../../docs/monitoring/rules.yml"),
+        include_str!("../../../docs/monitoring/dashboard.json"),
+    ];
+    let text = files.concat().replace('\\', "");
+    let selector = regex::Regex::new(r"\b(pd_[a-z_]+)(?:\{([^}]*)\})?").unwrap();
+    let label = regex::Regex::new(r#"(\w+)(?:=|=~|!=)"([\w|]+)""#).unwrap();
+    let mut wanted = Vec::new();
+    for found in selector.captures_iter(&text) {
+        let name = format!("{}{{", &found[1]);
+        wanted.push((name.clone(), String::new()));
+        for pair in label.captures_iter(found.get(2).map_or("", |it| it.as_str())) {
+            wanted
+                .extend(pair[2].split('|').map(|value| (name.clone(), format!("{}=\"{value}\"", &pair[1]))));
+        }
+    }
+    assert!(wanted.len() > 30, "{wanted:?}");
+    pd_kit::rig::poll(LIMIT, || {
+        rig.trigger("so that a message is counted");
+        let metrics = String::from_utf8_lossy(&rig.get("/metrics").body).into_owned();
+        wanted.retain(|(name, label)| {
+            !metrics.lines().any(|line| line.starts_with(name) && line.contains(label))
+        });
+        wanted.is_empty()
+    });
+    assert_eq!(wanted, []);
+}

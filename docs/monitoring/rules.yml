@@ -1,0 +1,81 @@
+# Prometheus' rules for a job named pd. Route the critical ones to something other than this pd.
+groups:
+  - name: pd
+    rules:
+      - alert: PdDown
+        expr: up{job="pd"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "pd on {{ $labels.instance }} does not answer"
+      - alert: PdMissing
+        expr: absent(up{job="pd"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus has no target with the job pd"
+      - alert: PdRefusesEvents
+        expr: pd_ready == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "pd on {{ $labels.instance }} accepts no events"
+      - alert: PdStageStopped
+        expr: pd_stage_stopped == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "the stage {{ $labels.stage }} of pd needs an operator"
+      - alert: PdBehind
+        expr: pd_oldest_undone_seconds > 60
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the stage {{ $labels.stage }} of pd is more than a minute behind"
+      - alert: PdMessagesFail
+        expr: >-
+          sum without (outcome) (increase(pd_messages_total{outcome=~"failed|unknown"}[15m]))
+          > 2 + sum without (outcome) (increase(pd_messages_total{outcome="sent"}[15m]))
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "most messages by {{ $labels.channel }} do not get through"
+      - alert: PdTurnsSendersAway
+        expr: increase(pd_promise_events_total{result="refused"}[10m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "pd on {{ $labels.instance }} keeps telling senders to try again later"
+      - alert: PdPagesLate
+        expr: max by (job) (increase(pd_promise_first_pages_total{result="missed"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "an urgent first page took more than 5 s: see pd report promise"
+      - alert: PdQuarantine
+        expr: increase(pd_quarantined_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "pd could not process an input: see pd status"
+      - alert: PdDiskFills
+        expr: predict_linear(pd_disk_free_bytes[6h], 24 * 3600) < pd_disk_reserve_bytes
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the disk of pd on {{ $labels.instance }} will be full within a day"
+      - alert: PdBackupOld
+        expr: time() - pd_backup_last_success_timestamp_seconds > 27 * 3600
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "pd on {{ $labels.instance }} has no backup from the last day"
+      - alert: PdCertificateEnds
+        expr: pd_certificate_expiry_timestamp_seconds - time() < 7 * 24 * 3600
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the certificate of pd on {{ $labels.instance }} ends within a week"
+      - alert: PdClockWrong
+        expr: pd_clock_error_seconds > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the clock of pd on {{ $labels.instance }} is wrong"
