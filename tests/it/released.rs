@@ -16,16 +16,19 @@ use pd_domain::format::NEWEST;
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::{Context, Rig};
 
-/// Intended differences from the release: the route with `*` for ids, the path in the response with `*` for list items,
-/// and the reason.
-const INTENDED_CHANGES: [(&str, &str, &str); 3] = [
-    ("/drills/kinds", "drill_kinds.*.does", "says who takes over"),
-    ("/drills/kinds", "drill_kinds.*.why_not", "says what is unknown"),
+/// Intended differences from the releases before a format: the route with `*` for ids, the path in the response with `*`
+/// for list items, and the reason.
+const INTENDED_CHANGES: [(u16, &str, &str, &str); 5] = [
+    (4, "/drills/kinds", "drill_kinds.*.does", "says who takes over"),
+    (4, "/drills/kinds", "drill_kinds.*.why_not", "says what is unknown"),
     (
+        4,
         "/incidents/*/explanation",
         "explanation.people.*.reasons",
         "lists only messages that are really planned",
     ),
+    (6, "/check", "check.findings", "tells of a last resort who has only the console"),
+    (6, "/check", "check.warnings", "counts that"),
 ];
 
 /// Corrections since the latest release: abilities were denied, and entries that are no notes had the type of notes.
@@ -310,8 +313,7 @@ fn recorded_responses(of: &Release) -> BTreeMap<String, Value> {
 
 /// Compares every response. A difference that is not in [`INTENDED_CHANGES`] fails, and so does an entry without a difference.
 fn check_responses(rig: &Rig, of: &Release) {
-    // The release of format 4 has these changes already.
-    let intended = if of.format < 4 { &INTENDED_CHANGES[..] } else { &[] };
+    let intended: Vec<_> = INTENDED_CHANGES.iter().filter(|(since, ..)| of.format < *since).collect();
     let (mut wrong, mut corrected) = (Vec::new(), BTreeSet::new());
     let mut answers = recorded_responses(of);
     let exported = answers.remove("pd export").unwrap();
@@ -321,7 +323,7 @@ fn check_responses(rig: &Rig, of: &Release) {
         compare("", &old["body"], &fetch(rig, of, path)["body"], &mut found);
         let route = route(path);
         for (place, what) in found {
-            match intended.iter().position(|(where_, at, _)| *where_ == route && *at == place) {
+            match intended.iter().position(|(_, where_, at, _)| *where_ == route && *at == place) {
                 Some(listed) => _ = corrected.insert(listed),
                 None => wrong.push(format!("{path}: {place}: {what}")),
             }
