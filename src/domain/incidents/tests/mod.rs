@@ -15,6 +15,7 @@ mod heartbeats;
 mod indices;
 mod notices;
 mod page_outcome;
+mod production;
 mod properties;
 mod responders;
 mod retried_events;
