@@ -91,9 +91,9 @@ impl Target {
             };
             let dedup_key = format!("{}-{sender}-{number}", self.name);
             let body = event(&self.routing_key, "trigger", &dedup_key).to_string();
-            let status = open.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).ok();
-            let status = status.map(|answer| answer.status);
-            if status.is_none() {
+            let answer = open.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).ok();
+            let status = answer.as_ref().map(|answer| answer.status);
+            if answer.is_none_or(|answer| answer.header("connection") == "close") {
                 connection = None;
             }
             self.sent.lock().unwrap().push(SentEvent { dedup_key, status });
