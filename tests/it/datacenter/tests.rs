@@ -34,3 +34,19 @@ fn nothing_is_lost_or_repeated_when_a_datacenter_or_a_server_fails() {
         assert_eq!(figures.broken_promises(), Vec::<String>::new(), "{}", installation.said());
     }
 }
+
+#[test]
+#[ignore = "needs the program of an earlier release in PD_PREVIOUS_PROGRAM"]
+fn nothing_is_lost_or_repeated_in_a_rolling_upgrade() {
+    let Some(cluster) = alone() else { return };
+    let mut installation =
+        Installation::start_program(&cluster, &std::env::var("PD_PREVIOUS_PROGRAM").unwrap());
+    installation.servers[0].rest("PUT", "/format", Some(&serde_json::json!({"format": {"version": 5}})));
+    let figures = run(&cluster, &mut installation, Failure::Upgrade, &PACE);
+    let _ = writeln!(std::io::stderr(), "{figures}");
+    assert_eq!(figures.broken_promises(), Vec::<String>::new(), "{}", installation.said());
+    for server in &installation.servers {
+        let promise = server.get("/reports/promise").json()["promise"].take();
+        assert!(promise["events_accepted"].as_u64() > Some(0) && promise["away_seconds"] == 0.0, "{promise}");
+    }
+}

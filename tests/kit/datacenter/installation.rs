@@ -44,12 +44,27 @@ impl Installation {
         mailed: usize,
         (told, more): (&[&str], &str),
     ) -> Self {
+        Self::start_adjusted(cluster, homes, mailed, more, &|rig| rig.add_arguments(told))
+    }
+
+    /// As [`Self::start`], with the program of another release.
+    pub fn start_program(cluster: &Cluster, program: &str) -> Self {
+        Self::start_adjusted(cluster, &DATACENTERS, EMAIL_USERS, "", &|rig| rig.set_program(program))
+    }
+
+    fn start_adjusted(
+        cluster: &Cluster,
+        homes: &[Datacenter],
+        mailed: usize,
+        more: &str,
+        adjust: &dyn Fn(&mut Rig),
+    ) -> Self {
         let keyspace = cluster.keyspace_name();
         create_keyspace(&cluster.url(&keyspace, Datacenter::One));
         let (mail, hook) = (smtp::Server::start_at(cluster.tests()), http::Server::start_at(cluster.tests()));
         let prepared = |home: &Datacenter| {
             let mut rig = prepare(cluster, &keyspace, *home, &mail, more);
-            rig.add_arguments(told);
+            adjust(&mut rig);
             rig
         };
         let servers: Vec<_> = homes.iter().map(prepared).collect();

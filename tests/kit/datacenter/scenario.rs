@@ -49,6 +49,8 @@ pub enum Failure {
     QuorumKilled,
     QuorumFrozen,
     PowerLost,
+    /// The servers of an earlier release are replaced one by one, and the format is switched. Not in [`Self::ALL`].
+    Upgrade,
 }
 
 impl Failure {
@@ -82,6 +84,7 @@ impl Failure {
             Self::QuorumKilled => "quorum-killed",
             Self::QuorumFrozen => "quorum-frozen",
             Self::PowerLost => "power-lost",
+            Self::Upgrade => "upgrade",
         }
     }
 
@@ -167,7 +170,21 @@ impl Scenario<'_> {
             Failure::QuorumKilled => cluster.kill(&QUORUM),
             Failure::QuorumFrozen => cluster.freeze(&QUORUM),
             Failure::PowerLost => cluster.cut_power(Datacenter::One.nodes(), Unsynced::Lost),
+            Failure::Upgrade => {}
         }
+    }
+
+    fn upgrade(&mut self, load: &LoadSenders) {
+        for index in 0..self.installation.servers.len() {
+            let server = &mut self.installation.servers[index];
+            assert_eq!(server.term(), Some(0));
+            server.set_program(&crate::program());
+            server.up();
+            load.redirect(self.installation.addresses());
+            self.installation.wait_ready();
+        }
+        let server = &self.installation.servers[0];
+        assert!(poll(RECOVERY_TIMEOUT, || server.pd(&["store", "upgrade"]).status.success()));
     }
 
     /// Repairs the failure, and returns when. Nodes still need a while to start, which is waited for only after a loss
@@ -185,6 +202,7 @@ impl Scenario<'_> {
                 self.server().up();
                 load.redirect(self.installation.addresses());
             }
+            Failure::Upgrade => self.upgrade(load),
             Failure::QuorumKilled | Failure::QuorumFrozen => {
                 cluster.thaw(&all);
                 cluster.spawn_nodes(&all);
