@@ -40,13 +40,15 @@ fn blocks(text: &str) -> Vec<Block> {
 }
 
 /// The README and the pages that continue it. Their commands run in this order.
-const GUIDE: [&str; 10] = [
+const GUIDE: [&str; 12] = [
     "README.md",
     "docs/getting-started.md",
     "docs/events.md",
     "docs/on-call.md",
     "docs/configuration.md",
     "docs/operation.md",
+    "docs/backups.md",
+    "docs/https.md",
     "docs/notifications.md",
     "docs/senders.md",
     "docs/moving-in.md",
@@ -214,7 +216,7 @@ fn the_examples_of_gateways_are_valid() {
     assert!(files.len() >= 10, "{files:?}");
     let secret_path = regex::Regex::new(r#""/etc/pd/[^"]*""#).unwrap();
     for file in files {
-        let secret = format!("\"{}\"", rig.secret_file("secret", "0123456789abcdef0123456789abcdef"));
+        let secret = format!("\"{}\"", rig.secret_file("secret", "https://example.com/0123456789abcdef"));
         let text = fs::read_to_string(&file).unwrap();
         let text = secret_path.replace_all(&text, secret.as_str());
         fs::write(rig.home().join("gateway.toml"), &*text).unwrap();

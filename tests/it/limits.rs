@@ -396,6 +396,31 @@ const ROWS: &[(&str, &[Row])] = &[
         ],
     ),
     (
+        "The server",
+        &[
+            (
+                "the overlap of a replaced routing key",
+                "domain/incidents/decide/command/integration",
+                "OVERLAP_MAX",
+                REFUSED,
+            ),
+            (
+                "former keys of an integration",
+                "domain/incidents/decide/command/integration",
+                "FORMER_KEYS_MAX",
+                "the oldest is forgotten; refused if it works, or has ended within the last hour",
+            ),
+            (
+                "recorded times away and of refusals",
+                "domain/activity",
+                "LAPSES_MAX",
+                "the oldest are forgotten, and the report says since when it knows",
+            ),
+            ("hours with a count of accepted events", "domain/activity", "HOURS_MAX", "the same"),
+            ("late pages in a report", "api/server/promise", "LISTED_MAX", "the others are only counted"),
+        ],
+    ),
+    (
         "The command line",
         &[
             ("characters of `--jq`", "cli/output/jq", "CHARS_MAX", REFUSED),
