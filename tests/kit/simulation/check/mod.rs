@@ -265,6 +265,7 @@ impl Checker {
         for fact in &body.facts {
             found.extend(self.messages.check_fact(self.notify.state(), fact, seq));
             self.answers.record_notify_fact(fact, seq);
+            self.controls.record_notify_fact(fact, self.now);
             self.reports.record_notify_fact(fact, seq, entry.at);
             self.subscriptions.record_notify_fact(self.incidents.state(), fact);
             self.notify.evolve(fact);

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use pd_domain::notify::NotificationId;
+use pd_domain::notify::{self, NotificationId};
 use pd_domain::user::Channel;
 use pd_store::journal::JournalName;
 use uuid::Uuid;
@@ -30,6 +30,8 @@ const SETTLE_TIME: Duration = Duration::from_secs(30);
 #[derive(Clone, Default)]
 pub(super) struct OverloadChecks {
     handed: BTreeSet<NotificationId>,
+    /// When each message was claimed last. That is when its sender asks the budget; then it may wait behind others.
+    claimed_at: BTreeMap<NotificationId, Duration>,
     buckets: BTreeMap<(Uuid, Channel), RetryBudget>,
     /// When the last round of each process's jobs ended, and the interval to the next.
     rounds: BTreeMap<(Uuid, &'static str), (Duration, Duration)>,
@@ -50,6 +52,8 @@ struct JournalBacklog {
 struct RetryBudget {
     tokens: f64,
     at: Duration,
+    /// The last moment at which it allowed a retry.
+    allowed_at: Duration,
 }
 
 /// Which process does the work of a stage.
@@ -61,6 +65,12 @@ struct StageWork {
 }
 
 impl OverloadChecks {
+    pub(super) fn record_notify_fact(&mut self, fact: &notify::Fact, now: Duration) {
+        if let notify::Fact::NotificationsClaimed { ids, .. } = fact {
+            self.claimed_at.extend(ids.iter().map(|id| (*id, now)));
+        }
+    }
+
     /// A process starts sending a message.
     pub(super) fn check_send(
         &mut self,
@@ -70,11 +80,12 @@ impl OverloadChecks {
         now: Duration,
     ) -> Option<String> {
         let bucket = self.bucket(process, channel, now);
-        let left = bucket.tokens;
+        let (left, allowed_at) = (bucket.tokens, bucket.allowed_at);
+        let was_allowed = allowed_at >= self.claimed_at.get(&message).copied().unwrap_or(now);
         let again = !self.handed.insert(message);
-        (again && left < TOKENS_NEEDED).then(|| {
+        (again && !was_allowed).then(|| {
             format!(
-                "{} sends message {message} again, although its budget for {channel:?} is at {left:.1}",
+                "{} sends message {message} again, although its budget for {channel:?} has been spent since the claim: {left:.1}",
                 short_id(process)
             )
         })
@@ -157,11 +168,17 @@ impl OverloadChecks {
     }
 
     fn bucket(&mut self, process: Uuid, channel: Channel, now: Duration) -> &mut RetryBudget {
-        let bucket =
-            self.buckets.entry((process, channel)).or_insert(RetryBudget { tokens: TOKENS_MAX, at: now });
+        let bucket = self.buckets.entry((process, channel)).or_insert(RetryBudget {
+            tokens: TOKENS_MAX,
+            at: now,
+            allowed_at: now,
+        });
         let passed = now.saturating_sub(bucket.at).as_secs_f64() / REFILL_EVERY.as_secs_f64();
         bucket.tokens = (bucket.tokens + passed).min(TOKENS_MAX);
         bucket.at = now;
+        if bucket.tokens >= TOKENS_NEEDED {
+            bucket.allowed_at = now;
+        }
         bucket
     }
 }
