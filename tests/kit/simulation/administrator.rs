@@ -1,24 +1,29 @@
-//! An administrator who takes rights away while messages are unanswered, and has messages sent that only inform.
+//! An administrator who takes rights away while messages are unanswered, and has messages sent that only inform; or who
+//! replaces the keys that senders use, and chooses the last resort.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_domain::command::{Actor, Operation, UserChange};
 use pd_domain::incidents::state::State;
+use pd_domain::service::RoutingKey;
 use pd_domain::user::Role;
 
 use super::installation::{BYSTANDER, PAGED};
 use super::rng::Rng;
 use super::simulation_run::SimulationRun;
 
-pub(super) async fn run(town: Arc<SimulationRun>) {
+/// Chooses what the administrator does next.
+type Choice = fn(&State, &Rng) -> Option<Vec<Operation>>;
+
+pub(super) async fn run(town: Arc<SimulationRun>, choose: Choice) {
     let (chance, turn) = (town.chance.fork(), town.wake_order.turn());
     while town.elapsed() < town.plan.events_until {
         town.clock.sleep(chance.duration_around(Duration::from_secs(20))).await;
         let Some((_, door)) = town.random_door(&chance) else { continue };
         let state = Arc::clone(&door.stages.incidents.state.borrow());
         let actor = Actor { user: state.account.as_ref().map(|account| account.fallback_user), token: None };
-        for operation in random_operations(&state, &chance).unwrap_or_default() {
+        for operation in choose(&state, &chance).unwrap_or_default() {
             town.trace.log("owner", 0, || format!("submits {operation:?}"));
             // The checks read from the journal whether it was done.
             let _result = door.gate.within(door.commands.submit(actor, None, operation)).await;
@@ -27,7 +32,7 @@ pub(super) async fn run(town: Arc<SimulationRun>) {
     }
 }
 
-fn random_operations(state: &State, chance: &Rng) -> Option<Vec<Operation>> {
+pub(super) fn change_rights_or_inform(state: &State, chance: &Rng) -> Option<Vec<Operation>> {
     let named = |name: &str| state.users.values().find(|user| *user.name == *name);
     if chance.permille(500) {
         let user = named(chance.pick::<&str>(&PAGED))?;
@@ -40,4 +45,16 @@ fn random_operations(state: &State, chance: &Rng) -> Option<Vec<Operation>> {
         Operation::ChangeSubscribers { incident, add: vec![named(BYSTANDER)?.id], remove: Vec::new() },
         Operation::UpdateStatus { incident, subject: "".into(), message: "we are on it".into() },
     ])
+}
+
+/// Senders keep their old key, whose overlap outlasts the run: their alerts must go on as if nothing had happened.
+pub(super) fn replace_key_or_last_resort(state: &State, chance: &Rng) -> Option<Vec<Operation>> {
+    if chance.permille(500) {
+        let user = state.users.values().nth(chance.index(state.users.len()))?.id;
+        return Some(vec![Operation::ChooseLastResort { user }]);
+    }
+    let &(service, id) = state.routing_keys.values().nth(chance.index(state.routing_keys.len()))?;
+    let random = std::array::from_fn(|_| chance.next_u64().to_le_bytes()[0]);
+    let (routing_key, overlap) = (RoutingKey::from_random(random), Duration::from_hours(24));
+    Some(vec![Operation::ReplaceRoutingKey { service, id, routing_key, overlap }])
 }

@@ -124,7 +124,10 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         tokio::spawn(fault_schedule::run(Arc::clone(&town)));
     }
     if mode == Mode::Answers {
-        tokio::spawn(administrator::run(Arc::clone(&town)));
+        tokio::spawn(administrator::run(Arc::clone(&town), administrator::change_rights_or_inform));
+    }
+    if mode == Mode::Senders {
+        tokio::spawn(administrator::run(Arc::clone(&town), administrator::replace_key_or_last_resort));
     }
     tokio::spawn(restoring::run(Arc::clone(&town)));
     let mut looks = 0u64;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_domain::event::DedupKey;
-use pd_domain::id::{IncidentNumber, IntegrationId};
+use pd_domain::id::{IncidentNumber, IntegrationId, UserId};
 use pd_domain::incident::{Incident, PageId, Status};
 use pd_domain::incidents::fact::{Cause, Fact};
 use pd_domain::incidents::state::State;
@@ -16,6 +16,7 @@ pub(super) struct IncidentChecks {
     open: BTreeMap<(IntegrationId, DedupKey), IncidentNumber>,
     decided_commands: BTreeSet<Uuid>,
     paged: BTreeSet<PageId>,
+    chosen_last_resort: Option<UserId>,
     /// How many times each note was written.
     pub(super) notes: BTreeMap<String, u32>,
     pub(super) pages: u64,
@@ -63,6 +64,14 @@ impl IncidentChecks {
                 Ok(_) => None,
                 Err(what) => Some(what),
             },
+            Fact::LastResortChosen { user } => {
+                self.chosen_last_resort = Some(*user);
+                None
+            }
+            Fact::FallbackPaged { number, user, .. } => self
+                .chosen_last_resort
+                .filter(|chosen| chosen != user)
+                .map(|chosen| format!("#{number} goes to {user}, but the last resort is {chosen}")),
             Fact::CommandJudged { id, .. } => {
                 (!self.decided_commands.insert(*id)).then(|| format!("command {id} was decided twice"))
             }
