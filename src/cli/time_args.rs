@@ -149,7 +149,8 @@ fn detect_zone() -> anyhow::Result<TimeZone> {
             "set it to one such as Europe/Berlin, or give --zone",
         )
         .into()),
-        _ => Ok(local_zone()),
+        // Containers and small systems have no /etc/localtime, which means UTC.
+        (found, _) => Ok(found.unwrap_or(TimeZone::UTC)),
     }
 }
 
