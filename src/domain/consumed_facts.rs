@@ -139,6 +139,7 @@ impl notify::FactName {
             | Self::MessageNoted => true,
             Self::PagePlanned
             | Self::PageCheckPlanned
+            | Self::WindowsEnded
             | Self::NotificationPlanned
             | Self::NotificationsClaimed
             | Self::NotificationAdvanced

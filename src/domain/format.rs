@@ -25,7 +25,8 @@ pub const SENDER_ORDER: u16 = 6;
 /// The first format in which an event's directions can name services.
 pub const NAMED_TEAMS: u16 = 6;
 
-/// The first format in which the last resort can be chosen, routing keys can be replaced, and processes record their activity.
+/// The first format in which the last resort can be chosen, routing keys can be replaced, processes record their activity,
+/// and bundling windows end when the clock is set back.
 pub const PRODUCTION: u16 = 6;
 
 /// The first format in which links can be revoked.

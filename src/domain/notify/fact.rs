@@ -106,6 +106,8 @@ pub enum Fact {
         /// `None`: no other contact method is left.
         due: Option<Timestamp>,
     },
+    /// The bundling windows of a contact method end early, since the clock was set back. From format 6 on.
+    WindowsEnded { channel: Channel, contact: ContactMethodId },
     /// For the incidents stage, which decides answers. From format 6 on.
     MessageNoted(Box<MessageNote>),
     /// From now on, entries and snapshots may use this format, which older releases cannot read.

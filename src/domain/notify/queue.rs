@@ -9,7 +9,9 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::NotificationId;
-use super::limits::{BUNDLE_WINDOW, CALL_WINDOW, CONTACT_CLAIMS_MAX, HOUR, LIMITED_URGENT_WINDOW};
+use super::limits::{
+    BUNDLE_WINDOW, CALL_WINDOW, CLOCK_SKEW_MAX, CONTACT_CLAIMS_MAX, HOUR, LIMITED_URGENT_WINDOW,
+};
 use super::state::{Notification, Progress, State, claim_expires_at};
 use crate::id::ContactMethodId;
 use crate::purpose::Purpose;
@@ -97,6 +99,12 @@ impl ContactQueue {
     pub(super) fn is_limited(&self, channel: Channel, now: Timestamp) -> bool {
         let hour = self.hour.as_ref().filter(|hour| hour.end > now);
         hour.zip(channel.spec().hourly_max).is_some_and(|(hour, max)| hour.has_reached(max))
+    }
+
+    /// Whether urgent notifications would wait longer than any window lasts: the clock was set back since it began.
+    pub(super) fn has_window_from_future(&self, channel: Channel, now: Timestamp) -> bool {
+        let longest = if self.is_limited(channel, now) { LIMITED_URGENT_WINDOW } else { CALL_WINDOW };
+        self.urgent.window_end > Some(now.plus(longest + CLOCK_SKEW_MAX))
     }
 
     /// Whether it can be removed.
@@ -232,6 +240,11 @@ pub(super) fn message_failed(state: &mut State, id: ContactQueueId, rank: Rank) 
     for held in held_back(state, rank) {
         end_window(state, id, *held);
     }
+}
+
+pub(super) fn end_windows(state: &mut State, id: ContactQueueId) {
+    end_window(state, id, Rank::Urgent);
+    end_window(state, id, Rank::Ordinary);
 }
 
 fn end_window(state: &mut State, id: ContactQueueId, rank: Rank) {

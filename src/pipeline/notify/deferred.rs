@@ -45,6 +45,7 @@ impl Deferred {
                 Fact::NotificationsClaimed { .. }
                 | Fact::PagePlanned(_)
                 | Fact::PageCheckPlanned { .. }
+                | Fact::WindowsEnded { .. }
                 | Fact::NotificationPlanned { .. }
                 | Fact::NotificationAdvanced { .. }
                 | Fact::PageSettled { .. }

@@ -73,6 +73,7 @@ pub(super) fn decide(draft: &mut Draft, fact: &notify::Fact) {
         notify::Fact::PageSettled { .. } => {}
         notify::Fact::PagePlanned(_)
         | notify::Fact::PageCheckPlanned { .. }
+        | notify::Fact::WindowsEnded { .. }
         | notify::Fact::NotificationPlanned { .. }
         | notify::Fact::NotificationAdvanced { .. }
         | notify::Fact::NotificationsClaimed { .. }

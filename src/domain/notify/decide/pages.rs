@@ -5,6 +5,7 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 
 use super::{Draft, retry};
+use crate::format::PRODUCTION;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{CancelReason, PageId};
 use crate::incidents;
@@ -67,8 +68,21 @@ impl Draft {
     pub(super) fn plan(&mut self, paged: &UserPaged) {
         if !self.state.pages.contains_key(&paged.page) {
             self.emit(Fact::PagePlanned(Box::new(paged.clone())));
+            self.end_windows_from_future(paged);
             self.try_next_contact(paged.page);
             self.plan_check(paged.page);
+        }
+    }
+
+    /// Else a page would wait for as long as the clock was set back, also the one that tells of the wrong clock.
+    fn end_windows_from_future(&mut self, paged: &UserPaged) {
+        for step in &paged.steps {
+            let (channel, contact) = (step.contact.channel, step.contact.id);
+            let queue =
+                self.state.queues.get(&(channel, contact)).filter(|_| self.state.format >= PRODUCTION);
+            if queue.is_some_and(|queue| queue.has_window_from_future(channel, self.now)) {
+                self.emit(Fact::WindowsEnded { channel, contact });
+            }
         }
     }
 

@@ -130,6 +130,7 @@ fn show_one(fact: &Fact) -> String {
             format!("{what} {}{}", page.n(), if *unknown { " unknown" } else { "" })
         }
         Fact::PageCheckPlanned { page, .. } => format!("check {}", page.n()),
+        Fact::WindowsEnded { .. } => "windows end".to_owned(),
         Fact::DeliveryFailed { page, .. } => format!("undelivered {}", page.n()),
         Fact::MessageNoted(note) => format!("note {}", note.n),
         Fact::EpochStarted { epoch, .. } => format!("epoch {epoch}"),

@@ -36,3 +36,27 @@ fn a_test_is_sent_beside_pages_and_never_again() {
     let decision = step(&decision.state, &results, now);
     assert_eq!(show(&decision.facts), "failed 2-0; unknown 2-1; failed 2-2; unreached 2 unknown");
 }
+
+#[test]
+fn a_clock_that_was_set_back_keeps_no_page_waiting() {
+    let began = Timestamp::from_millis(1_000_000_000_000);
+    let room =
+        || Input::Capacity { process: US, channels: vec![(Channel::Email, 9)], leaves: Arc::default() };
+    let page = |n, at| {
+        let paged = UserPaged { source: service(1), ..paged(n, at, &[(0, Channel::Email)], &[]) };
+        Input::Incidents(Said::UserPaged(Box::new(paged)))
+    };
+    for (format, seconds_back, is_sent) in
+        [(6, 0, false), (6, 20, false), (6, 40, true), (6, 600, true), (5, 600, false)]
+    {
+        let mut state = State::default();
+        evolve(&mut state, &Fact::FormatEnabled { format, at: began });
+        let state = step(&state, &[page(1, began), room()], began).state;
+        let now = began.minus(Duration::from_secs(seconds_back));
+        let decision = step(&state, &[page(2, now), room()], now);
+        let said = show(&decision.facts);
+        assert_eq!(said.contains("us claims 2-0"), is_sent, "{seconds_back} s in format {format}: {said}");
+        let later = show(&step(&decision.state, &[page(3, now), room()], now).facts);
+        assert!(!later.contains("claims"), "bundling goes on: {later}");
+    }
+}

@@ -260,7 +260,10 @@ impl World {
                 }
             }
             Fact::FormatEnabled { .. } => self.ranked_since = Some(self.now),
-            Fact::EpochStarted { .. } | Fact::PageCheckPlanned { .. } | Fact::MessageNoted(_) => {}
+            Fact::EpochStarted { .. }
+            | Fact::PageCheckPlanned { .. }
+            | Fact::WindowsEnded { .. }
+            | Fact::MessageNoted(_) => {}
         }
     }
 
