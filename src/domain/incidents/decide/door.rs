@@ -92,7 +92,7 @@ fn oldest_service(draft: &Draft) -> Option<Arc<Service>> {
 }
 
 fn fallback_user(draft: &Draft) -> Option<UserId> {
-    let user = draft.state.account.as_ref()?.fallback_user;
+    let user = draft.state.last_resort()?;
     draft.state.users.contains_key(&user).then_some(user)
 }
 

@@ -194,7 +194,7 @@ fn begins_anew(reason: EscalateReason) -> bool {
 /// The fallback user, unless the policy has just paged them. After a message with an unknown outcome they are paged
 /// once more, and the page says so.
 fn untried_fallback_user(state: &State, incident: &Incident, now: Timestamp) -> Option<UserId> {
-    let user = state.account.as_ref()?.fallback_user;
+    let user = state.last_resort()?;
     state.users.get(&user)?;
     let policy = state.policies.get(&incident.policy);
     let tried = policy.is_some_and(|policy| level::pages_user(state, policy, user, now));

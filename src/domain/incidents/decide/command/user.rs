@@ -150,7 +150,7 @@ pub(super) fn delete(draft: &mut Draft, id: UserId) -> Result<CommandOutput, Rej
             user.name, incident.number
         ));
     }
-    if draft.state.account.as_ref().is_some_and(|account| account.fallback_user == id) {
+    if draft.state.last_resort() == Some(id) {
         let name = &user.name;
         errors.add(format!("user `{name}` cannot be removed as it is the fallback user of every escalation: choose another with \
              `pd user last-resort USER`"));
