@@ -36,7 +36,7 @@ pub fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
 }
 
 /// A backup that leaves the disk's reserve alone, and that was opened afterwards. If it fails, `to` is removed again.
-pub(crate) fn checked_backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
+pub(crate) fn checked_backup(of: &Installation, to: &Path) -> Result<Manifest, Error> {
     let (place, device) = (disk::parent_dir(to), |path: &Path| path.metadata().map(|it| it.dev()).ok());
     files::create_dir(place)?;
     let reserve = if device(place) == device(&of.data) { of.config.limits.free_disk_bytes } else { 0 };
@@ -45,9 +45,8 @@ pub(crate) fn checked_backup(of: &Installation, to: &Path) -> Result<Summary, Er
     if free < needed {
         return Err(Error::NoRoom { path: place.to_owned(), free, needed });
     }
-    let summary = backup(of, to)?;
-    verify::verify(to).inspect_err(|_| drop(std::fs::remove_dir_all(to)))?;
-    Ok(summary)
+    backup(of, to)?;
+    verify::verify(to).inspect_err(|_| drop(std::fs::remove_dir_all(to)))
 }
 
 fn copy_all(of: &Installation, to: &Path) -> Result<Summary, Error> {

@@ -13,7 +13,7 @@ pub(super) const NAME: &str = "backup.json";
 const FORMAT: u32 = 1;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(super) struct Manifest {
+pub(crate) struct Manifest {
     format: u32,
     /// Release of `pd` that wrote it.
     pub(super) version: String,

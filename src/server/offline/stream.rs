@@ -4,8 +4,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
-use super::manifest::{self, Manifest};
-use super::{Error, Installation, Summary, checked_backup, files};
+use super::{Error, Installation, checked_backup, files, manifest};
 
 /// A backup has its stores, its key and its manifest.
 const FILES_MAX: usize = 16;
@@ -45,16 +44,14 @@ impl Drop for Staged {
 ///
 /// # Errors
 /// The backup failed, or the reader has not taken all of it.
-pub fn write_stream(of: &Installation, to: &mut dyn Write) -> Result<Summary, Error> {
+pub fn write_stream(of: &Installation, to: &mut dyn Write) -> Result<(), Error> {
     let staged = Staged::new(of)?;
-    let summary = checked_backup(of, staged.path())?;
-    let manifest = Manifest::verify(staged.path())?;
+    let manifest = checked_backup(of, staged.path())?;
     let mut archive = tar::Builder::new(to);
     for name in manifest.files.iter().map(|file| file.name.as_str()).chain([manifest::NAME]) {
         archive.append_path_with_name(staged.path().join(name), name).map_err(broken)?;
     }
-    archive.into_inner().and_then(Write::flush).map_err(broken)?;
-    Ok(Summary { path: "-".into(), ..summary })
+    archive.into_inner().and_then(Write::flush).map_err(broken)
 }
 
 /// Unpacks a stream for a restore, which checks it.

@@ -14,7 +14,7 @@ use super::{Error, recover};
 use crate::startup::has_matching_keys;
 
 /// Checks the files of a backup, loads both stages from it, and opens its users' data with its key.
-pub(crate) fn verify(backup: &Path) -> Result<(), Error> {
+pub(super) fn verify(backup: &Path) -> Result<Manifest, Error> {
     let bad = |reason: String| Error::NotABackup { path: backup.to_owned(), reason };
     let manifest = Manifest::verify(backup)?;
     let mut journals = Vec::new();
@@ -41,5 +41,5 @@ pub(crate) fn verify(backup: &Path) -> Result<(), Error> {
             drop(std::fs::remove_file(backup.join(format!("{}{suffix}", file.name))));
         }
     }
-    Ok(())
+    Ok(manifest)
 }
