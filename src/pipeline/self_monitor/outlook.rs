@@ -87,11 +87,13 @@ impl Outlook {
 impl Disk {
     fn condition(self, node: &str) -> Condition {
         let (free, reserve) = (self.free >> 20, self.reserve >> 20);
+        let summary = |when: &str| {
+            format!(
+                "the disk of {node} {when}: {free} MiB are free, and below {reserve} MiB events are refused"
+            )
+        };
         let Some(left) = self.free.checked_sub(self.reserve) else {
-            let summary = format!(
-                "the disk of {node} is full: {free} MiB are free, and below {reserve} MiB events are refused"
-            );
-            return Condition::Problem(Severity::Critical, summary);
+            return Condition::Problem(Severity::Critical, summary("is full"));
         };
         let margin = DISK_MARGIN_BYTES.min(self.total.saturating_sub(self.reserve) / 4);
         let hours_left = left.checked_div(self.lost_per_hour).unwrap_or(u64::MAX);
@@ -102,10 +104,7 @@ impl Disk {
             hours if hours < 2 * notice_hours || left < margin + margin / 4 => return Condition::Marginal,
             _ => return Condition::Good,
         };
-        let summary = format!(
-            "the disk of {node} {when}: {free} MiB are free, and below {reserve} MiB events are refused"
-        );
-        Condition::Problem(Severity::Warning, summary)
+        Condition::Problem(Severity::Warning, summary(&when))
     }
 }
 
