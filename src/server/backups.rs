@@ -26,7 +26,7 @@ const RETRY_MAX: Duration = Duration::from_secs(60 * 60);
 const NAME_TIME: &str = "%Y%m%dT%H%M%SZ";
 
 pub(crate) struct BackupJob {
-    /// In force.
+    /// Changes with each reload.
     pub(crate) config: watch::Receiver<Arc<Config>>,
     pub(crate) data: PathBuf,
     pub(crate) incidents: watch::Receiver<Arc<State>>,

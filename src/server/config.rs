@@ -69,7 +69,7 @@ pub struct Smtp {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Acme {
-    /// Of the authority.
+    /// The ACME directory, which names the authority.
     pub directory: Url,
     /// That of `public_url`.
     pub domain: String,

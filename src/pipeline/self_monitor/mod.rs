@@ -1,7 +1,6 @@
 //! `pd` monitors itself: overdue work, failing providers, a store without margin, a wrong clock and a bad
-//! [`outlook`] open incidents of the service `pd`;
-//! a heartbeat is sent while all is well; and a process that cannot append alerts its contacts
-//! directly.
+//! [`outlook`] open incidents of the service `pd`; a heartbeat is sent while all is well; and a process that cannot
+//! append alerts its contacts directly.
 //!
 //! Problems are sent as events through the process's own door, with one dedup key each, so that several processes share
 //! an incident. That is impossible while nothing can be stored: [`outage_detector`] sends an alert then, and the

@@ -61,7 +61,7 @@ pub struct Backups {
     pub failure: Option<String>,
 }
 
-/// How something stands.
+/// Whether an incident of the service `pd` should open, stay as it is, or end.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Condition {
     Good,

@@ -61,7 +61,7 @@ pub(super) struct StatusSources {
     pub(super) active_fault: watch::Receiver<Option<InjectedFault>>,
     /// Each part is kept up to date by the task that it is about.
     pub(super) outlook: watch::Sender<Outlook>,
-    /// In force.
+    /// The one in force: that of the start, with what reloads have applied.
     pub(super) config: watch::Sender<Arc<Config>>,
     /// How the file differs from that, as of the last reload.
     pub(super) reload_hint: watch::Sender<Option<String>>,

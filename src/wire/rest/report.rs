@@ -105,7 +105,7 @@ pub struct Miss {
     pub kind: String,
     /// How long it lasted; null: a page that no provider has confirmed.
     pub seconds: Option<f64>,
-    /// Of a page.
+    /// Only for `page_late`.
     pub incident_number: Option<u64>,
     pub summary: String,
     pub cause: String,
