@@ -2,7 +2,7 @@
 #![allow(clippy::print_stderr, reason = "a test that is left out says so")]
 
 use std::net::TcpListener;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use pd_kit::rig::Rig;
@@ -12,15 +12,6 @@ use serde_json::json;
 use super::{LIMIT, has, own_incident, run};
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
-
-/// Killed when the test ends.
-struct Pebble(Child);
-
-impl Drop for Pebble {
-    fn drop(&mut self) {
-        let _ = (self.0.kill(), self.0.wait());
-    }
-}
 
 fn free_ports<const N: usize>() -> [u16; N] {
     [(); N]
@@ -50,7 +41,7 @@ fn a_certificate_comes_by_itself_is_kept_and_is_renewed() {
     command.args(["-config", "pebble.json"]).current_dir(rig.home()).stdout(Stdio::null());
     // It would refuse some nonces, and skip some checks, at random.
     command.envs([("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0"), ("PEBBLE_AUTHZREUSE", "0")]);
-    let Ok(_pebble) = command.spawn().map(Pebble) else {
+    let Ok(_pebble) = command.spawn().map(super::Running) else {
         assert!(std::env::var_os("CI").is_none(), "pebble is missing");
         return eprintln!("the test of ACME is left out: install pebble");
     };

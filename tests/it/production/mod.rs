@@ -17,6 +17,15 @@ use serde_json::json;
 /// A generous limit: the machine may be busy with other tests.
 const LIMIT: Duration = Duration::from_secs(90);
 
+/// A program that is killed when the test ends.
+struct Running(std::process::Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
+    }
+}
+
 /// Starts a server, and waits until its data have the newest format.
 fn start(config: &str) -> Rig {
     let rig = Rig::start_with(config);

@@ -3,7 +3,7 @@
 use std::net::TcpListener;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixDatagram;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use pd_kit::rig::Rig;
@@ -40,22 +40,13 @@ fn the_supervisor_hears_of_the_start_and_of_loops_that_turn_while_the_store_fail
     wait_for("STOPPING=1");
 }
 
-/// Killed when the test ends.
-struct Server(Child);
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = (self.0.kill(), self.0.wait());
-    }
-}
-
 /// Starts a server that gets this socket, as from a `.socket` unit.
-fn activate(rig: &Rig, socket: &TcpListener, listen: &str) -> Server {
+fn activate(rig: &Rig, socket: &TcpListener, listen: &str) -> super::Running {
     let mut command = Command::new("bash");
     command.args(["-c", r#"exec 3<&0 0</dev/null; LISTEN_PID=$$ LISTEN_FDS=1 exec "$@" 2> log"#, "-"]);
     command.arg(rig.command().get_program()).args(["serve", "--data", "data", "--listen", listen]);
     command.current_dir(rig.home()).stdin(OwnedFd::from(socket.try_clone().unwrap())).stdout(Stdio::null());
-    Server(command.spawn().unwrap())
+    super::Running(command.spawn().unwrap())
 }
 
 #[test]
