@@ -19,7 +19,7 @@ fn whole_state(rig: &Rig) -> Vec<String> {
         "heartbeat list -o json",
         "calendar list -o json",
         "feed list -o json",
-        "key list --jq .[].id",
+        "key list --jq map(del(.last_used_at))",
         "rule list -o json",
         "context list -o json",
         "drill report -o json",
