@@ -155,6 +155,7 @@ impl Installation {
             |from: usize, count: usize| (0..count).map(|k| users[(from + k) % users.len()]).collect();
         let layer = |users, turn, restrictions| LayerFields {
             working_days: None,
+            time_zone: None,
             id: None,
             name: None,
             start: START.minus(30 * DAY),

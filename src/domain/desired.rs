@@ -141,6 +141,8 @@ pub struct DesiredLayer {
     pub restrictions: Vec<Restriction>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub working_days: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<Arc<str>>,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

@@ -198,7 +198,7 @@ pub struct Layer {
     pub name: String,
     /// E-mail addresses.
     pub users: Vec<String>,
-    /// When a turn of the first user starts: local time of the schedule, or with an offset.
+    /// When a turn of the first user starts: local time, or with an offset.
     pub rotation_start: String,
     /// Length of a turn: `7d`.
     pub turn: DurationValue,
@@ -212,6 +212,9 @@ pub struct Layer {
     /// Whether turns count Monday to Friday only; a weekend belongs to the turn of its Friday.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub working_days: bool,
+    /// Of its times and restrictions. Default: the schedule's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]

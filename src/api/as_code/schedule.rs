@@ -20,16 +20,19 @@ impl ConfigObject for Schedule {
     const DELETION: fn(Self::Id) -> Deletion = Deletion::Schedule;
 
     fn export(&self, cx: ConfigContext<'_>, _: Secrets<'_>) -> file::Schedule {
-        let zone = Zone::named_or_utc(&self.time_zone);
-        let layer = |layer: &Layer| file::Layer {
-            name: layer.name.to_string(),
-            users: layer.users.iter().map(|id| cx.email(*id)).collect(),
-            rotation_start: zone.to_iso(layer.rotation_virtual_start),
-            turn: length(layer.turn),
-            working_days: layer.working_days,
-            start: Some(zone.to_iso(layer.start)),
-            end: layer.end.map(|end| zone.to_iso(end)),
-            restrictions: layer.restrictions.iter().map(restriction).collect(),
+        let layer = |layer: &Layer| {
+            let zone = Zone::named_or_utc(layer.time_zone.as_ref().unwrap_or(&self.time_zone));
+            file::Layer {
+                name: layer.name.to_string(),
+                users: layer.users.iter().map(|id| cx.email(*id)).collect(),
+                rotation_start: zone.to_iso(layer.rotation_virtual_start),
+                turn: length(layer.turn),
+                working_days: layer.working_days,
+                time_zone: layer.time_zone.as_deref().map(str::to_owned),
+                start: Some(zone.to_iso(layer.start)),
+                end: layer.end.map(|end| zone.to_iso(end)),
+                restrictions: layer.restrictions.iter().map(restriction).collect(),
+            }
         };
         file::Schedule {
             name: self.name.to_string(),
@@ -74,7 +77,9 @@ impl Reader<'_> {
     fn layer(&mut self, path: &str, zone: &Zone, layer: &file::Layer) -> Option<DesiredLayer> {
         let users =
             each(&format!("{path}.users"), &layer.users, |path, email| self.user_fingerprint(path, email));
-        let time = |text: &str| timestamp(zone, text);
+        let time_zone = layer.time_zone.as_ref().and_then(|name| self.zone(path, name));
+        let zone = time_zone.as_ref().map_or_else(|| zone.clone(), |name| Zone::named_or_utc(name));
+        let time = |text: &str| timestamp(&zone, text);
         let first = self.field(path, "rotation_start", Some(&*layer.rotation_start), time);
         let turn = self.duration(path, "turn", Some(&layer.turn));
         let start = self.field(path, "start", layer.start.as_deref(), time);
@@ -92,6 +97,7 @@ impl Reader<'_> {
             rotation_virtual_start: first?,
             turn: turn?,
             working_days: layer.working_days,
+            time_zone,
             restrictions,
         })
     }

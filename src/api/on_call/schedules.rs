@@ -8,7 +8,7 @@ use pd_base::time::{Timestamp, parse_local};
 use pd_base::zone::Zone;
 use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
-use pd_domain::format::MOVING_IN;
+use pd_domain::format::{DAILY_LIFE, MOVING_IN};
 use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::incidents::decide::preview_schedule as try_out;
 use pd_domain::schedule::changes::{LayerFields, ScheduleChange};
@@ -70,6 +70,9 @@ impl Editable for Schedule {
         let change = Box::new(change(old, body)?);
         if change.layers.iter().flatten().any(|layer| layer.working_days == Some(true)) {
             cx.require_format(MOVING_IN)?;
+        }
+        if change.layers.iter().flatten().any(|layer| matches!(layer.time_zone, Some(Some(_)))) {
+            cx.require_format(DAILY_LIFE)?;
         }
         Ok(match old {
             Some(old) => Operation::UpdateSchedule { id: old.id, change },
@@ -236,6 +239,9 @@ fn change(old: Option<&Schedule>, update: ScheduleUpdate) -> Result<ScheduleChan
 }
 
 fn layer(zone: &Zone, path: &str, layer: LayerUpdate) -> Result<LayerFields, Error> {
+    let named = |name: String| time_zone(&format!("{path}.time_zone"), &name);
+    let own_zone = layer.time_zone.map(|name| name.map(named).transpose()).transpose()?;
+    let zone = &own_zone.clone().flatten().map_or_else(|| zone.clone(), |name| Zone::named_or_utc(&name));
     let users = layer.users.iter().enumerate();
     let start = parse_time(zone, &format!("{path}.start"), &layer.start)?;
     let first = layer.rotation_virtual_start.as_deref();
@@ -253,6 +259,7 @@ fn layer(zone: &Zone, path: &str, layer: LayerUpdate) -> Result<LayerFields, Err
             .collect::<Result<_, _>>()?,
         rotation_virtual_start: first.transpose()?.unwrap_or(start),
         working_days: layer.working_days,
+        time_zone: own_zone,
         turn: Duration::from_secs(layer.rotation_turn_length_seconds),
         restrictions: restrictions
             .map(|(n, it)| restriction(&format!("{path}.restrictions[{n}]"), it))

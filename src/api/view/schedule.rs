@@ -118,6 +118,7 @@ impl View<'_> {
             users: layer.users.iter().map(|id| wire::Member { user: self.reference(*id) }).collect(),
             rotation_virtual_start: own.to_iso(layer.rotation_virtual_start),
             working_days: layer.working_days,
+            time_zone: layer.time_zone.as_deref().map(str::to_owned),
             rotation_turn_length_seconds: layer.turn.as_secs(),
             restrictions: layer.restrictions.iter().map(restriction).collect(),
             rendered_schedule_entries: self.entries(&shifts.unwrap_or_default(), how),

@@ -54,6 +54,9 @@ pub struct LayerFields {
     /// `None`: unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub working_days: Option<bool>,
+    /// `None`: unchanged; `Some(None)`: the schedule's.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub time_zone: Option<Option<Arc<str>>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -178,6 +178,7 @@ mod tests {
             duration_seconds: hours * 3600,
         };
         let layer = Layer {
+            time_zone: None,
             id: LayerId::from(ObjectId::FIRST),
             name: "layer".into(),
             start: at(0),

@@ -9,6 +9,7 @@
 //!   as well as after it; modulo the number of users it gives the user.
 //! - **Local time.** A turn of whole days follows the local clock: a handoff at 09:00 is at 09:00 on both sides of a
 //!   clock change, so a shift may have 23 or 25 hours. Turns of any other length are elapsed time.
+//! - **Zones.** The local clock is that of the layer's zone, or else of the schedule's.
 //! - **Restrictions** follow the local clock, including their ends: 22:00 for eight hours ends at 06:00 even if the
 //!   clocks change in that night.
 //! - **A local time that does not exist**, in the night when the clocks go forward, stands for the moment of the
@@ -127,6 +128,9 @@ pub struct Layer {
     /// Whether turns count Monday to Friday only; a weekend belongs to the turn of its Friday. From format 5 on.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub working_days: bool,
+    /// Of its handoffs and restrictions; `None`: the schedule's. From format 6 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<Arc<str>>,
 }
 
 /// A part of the day or of the week in which a layer serves.

@@ -20,6 +20,8 @@ pub struct ResolvedSchedule<'a> {
     schedule: &'a Schedule,
     absences: &'a Absences,
     zone: Zone,
+    /// Of the layers that have their own.
+    layer_zones: Vec<(LayerId, Zone)>,
 }
 
 /// A user who is on call, and why.
@@ -53,7 +55,14 @@ pub struct Shift {
 
 impl<'a> ResolvedSchedule<'a> {
     pub fn new(schedule: &'a Schedule, absences: &'a Absences) -> Self {
-        Self { schedule, absences, zone: Zone::named_or_utc(&schedule.time_zone) }
+        let own_zone = |layer: &Layer| Some((layer.id, Zone::named_or_utc(layer.time_zone.as_ref()?)));
+        let layer_zones = schedule.layers.iter().filter_map(own_zone).collect();
+        Self { schedule, absences, zone: Zone::named_or_utc(&schedule.time_zone), layer_zones }
+    }
+
+    /// The zone of a layer's handoffs and restrictions.
+    pub fn zone_of(&self, layer: &Layer) -> &Zone {
+        self.layer_zones.iter().find(|(id, _)| *id == layer.id).map_or(&self.zone, |(_, zone)| zone)
     }
 
     pub fn zone(&self) -> &Zone {
@@ -109,7 +118,7 @@ impl<'a> ResolvedSchedule<'a> {
     /// The shifts of this layer alone.
     pub fn layer_shifts(&self, layer: &Layer, range: Span) -> Vec<Shift> {
         collect_shifts(range, |at| {
-            let (span, turn) = layer.at(&self.zone, self.absences, at);
+            let (span, turn) = layer.at(self.zone_of(layer), self.absences, at);
             let on_call = turn.filter(|turn| !turn.all_absent).map(|turn| OnCall {
                 user: turn.user,
                 by: OnCallSource::Layer(layer.id),
@@ -124,7 +133,7 @@ impl<'a> ResolvedSchedule<'a> {
     pub fn layer_shifts_unclipped(&self, layer: &Layer, range: Span) -> Vec<Shift> {
         // Treats the layer as if it were the whole schedule.
         let alone = Schedule { layers: vec![layer.clone()], overrides: Vec::new(), ..self.schedule.clone() };
-        let rota = ResolvedSchedule { schedule: &alone, absences: self.absences, zone: self.zone.clone() };
+        let rota = ResolvedSchedule::new(&alone, self.absences);
         rota.unclipped(self.layer_shifts(layer, range), range)
     }
 
@@ -206,7 +215,7 @@ impl<'a> ResolvedSchedule<'a> {
         let mut absent = None;
         let mut last_resort = None;
         for layer in self.schedule.layers.iter().rev() {
-            let (unchanged, turn) = layer.at(&self.zone, self.absences, at);
+            let (unchanged, turn) = layer.at(self.zone_of(layer), self.absences, at);
             span = span.intersection(unchanged);
             let Some(turn) = turn else { continue };
             let on_call = OnCall {

@@ -201,6 +201,7 @@ fn layers(out: &Builder, account: &Field, rotation: &Field) -> Result<Vec<Layer>
         end: time(&rotation["endDate"]).map(|end| end.to_iso()),
         restrictions: all.map(hours_of).collect(),
         working_days: false,
+        time_zone: None,
     };
     let layer = |seat: usize| {
         let users = turns.iter().map(|users| (*users.get(seat).unwrap_or(&users[0])).clone()).collect();

@@ -165,6 +165,7 @@ impl ShiftSeries<'_> {
             end: until.map(str::to_owned),
             restrictions,
             working_days: false,
+            time_zone: None,
         }
     }
 

@@ -158,6 +158,7 @@ fn layer(out: &mut Builder, layer: &Field, schedule: &str) -> Option<Layer> {
     });
     Some(Layer {
         working_days: layer["working_days"] == true,
+        time_zone: verbatim(&layer["time_zone"]),
         rotation_start: text(&layer["rotation_virtual_start"]).to_owned(),
         turn: DurationValue::Seconds(number(&layer["rotation_turn_length_seconds"])),
         start: verbatim(&layer["start"]),

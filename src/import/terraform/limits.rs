@@ -68,6 +68,7 @@ fn check_layer(layer: &Layer) -> Result<(), &'static str> {
     let is_minute = |time: &String| Timestamp::parse(time).is_some_and(|at| at.as_millis() % 60_000 == 0);
     require(layer.end.iter().chain([&layer.rotation_start]).all(is_minute), "times with seconds")?;
     require((HOUR..=365 * DAY).contains(&seconds(&layer.turn)), "turns below an hour or above 365 days")?;
+    require(layer.time_zone.is_none(), "layers with time zones of their own")?;
     require(!layer.working_days, "turns of working days")
 }
 

@@ -50,6 +50,9 @@ pub struct Layer {
     /// An addition of `pd`: turns count Monday to Friday only.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub working_days: bool,
+    /// An addition of `pd`: the zone of its handoffs and restrictions, if that is not the schedule's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -167,6 +170,9 @@ pub struct LayerUpdate {
     /// Omitted: unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub working_days: Option<bool>,
+    /// Omitted: unchanged; null: the schedule's.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub time_zone: Option<Option<String>>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

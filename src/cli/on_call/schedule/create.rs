@@ -42,13 +42,17 @@ pub(super) struct Create {
 pub(super) enum LayerCommand {
     /// Add a layer, which wins over the others while it serves
     #[command(
-        after_long_help = "Examples:\n  $ pd schedule layer add primary weekends --weekly cleo,dan --days sat,sun"
+        after_long_help = "Examples:\n  $ pd schedule layer add primary weekends --weekly cleo,dan --days sat,sun\n  \
+                           $ pd schedule layer add sun asia --weekly eva,fen --hours 8-20 --zone Asia/Singapore"
     )]
     Add {
         #[command(flatten)]
         named: NamedLayer,
         #[command(flatten)]
         rotation: Rotation,
+        /// Time zone of its days, hours and handoffs [default: the schedule's]
+        #[arg(long, value_name = "ZONE")]
+        zone: Option<String>,
     },
     /// End a layer now
     #[command(after_long_help = "Examples:\n  $ pd schedule layer remove primary weekends --dry-run")]
@@ -121,11 +125,11 @@ pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyho
     let mut schedule = schedule.ok_or_else(|| CliError::failed("the schedule was deleted just now"))?;
     let (name, hint) = (escape(&named.name), "`pd schedule show` has its layers");
     match (&command, schedule.layers.iter().position(|it| it.name.eq_ignore_ascii_case(&named.name))) {
-        (LayerCommand::Add { rotation, .. }, None) => {
-            let clock = WallClock::of(None, Some(&schedule.time_zone), session.now())?;
-            schedule
-                .layers
-                .push(Layer { name: named.name.clone(), ..rotation.layer(&client, &clock).await? });
+        (LayerCommand::Add { rotation, zone, .. }, None) => {
+            let clock = WallClock::of(zone.as_deref(), Some(&schedule.time_zone), session.now())?;
+            let time_zone = Some(clock.zone_name()?.to_owned()).filter(|it| *it != schedule.time_zone);
+            let layer = rotation.layer(&client, &clock).await?;
+            schedule.layers.push(Layer { name: named.name.clone(), time_zone, ..layer });
         }
         (LayerCommand::Remove(_), Some(index)) => _ = schedule.layers.remove(index),
         (_, Some(_)) => {

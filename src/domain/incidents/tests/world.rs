@@ -87,6 +87,7 @@ pub(crate) fn level(minutes: u64, users: &[UserId]) -> EscalationRuleFields {
 pub(crate) fn layer(users: &[UserId], turn: Duration) -> LayerFields {
     LayerFields {
         working_days: None,
+        time_zone: None,
         id: None,
         name: Some("all".into()),
         start: START,

@@ -44,6 +44,7 @@ fn changes() -> Vec<(String, Timestamp)> {
 fn layer(rotation_virtual_start: Timestamp, turn: u64, restrictions: Vec<Restriction>) -> Layer {
     Layer {
         working_days: false,
+        time_zone: None,
         id: LayerId::from(IdKey::new([3, 4]).object_id(0)),
         name: "layer".into(),
         start: Timestamp::EPOCH,

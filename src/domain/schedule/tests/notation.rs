@@ -97,6 +97,7 @@ fn layer(zone: &Zone, id: LayerId, text: &str) -> Layer {
     let turn = duration(words.remove(0));
     let mut layer = Layer {
         working_days: false,
+        time_zone: None,
         id,
         name: text.into(),
         start: Timestamp::EPOCH,

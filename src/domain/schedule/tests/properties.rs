@@ -44,6 +44,7 @@ fn layers() -> impl Strategy<Value = Vec<Layer>> {
             let length: Option<u64> = length;
             Layer {
                 working_days: turn % (24 * HOUR) == 0 && n == 1,
+                time_zone: (n == 2).then(|| "Australia/Lord_Howe".into()),
                 id: LayerId::from(IdKey::new([3, 4]).object_id(n)),
                 name: "layer".into(),
                 start: at(start),

@@ -8,7 +8,7 @@ use pd_base::time::Timestamp;
 use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use super::team::{self, TeamAsset};
 use crate::command::{CommandOutput, Rejection};
-use crate::format::MOVING_IN;
+use crate::format::{DAILY_LIFE, MOVING_IN};
 use crate::id::{LayerId, ObjectId, ScheduleId, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
@@ -115,6 +115,10 @@ pub(super) fn check_change(
     let layers = change.layers.as_deref().unwrap_or_default();
     if layers.iter().any(|layer| layer.working_days == Some(true)) {
         check::format(draft, MOVING_IN)?;
+    }
+    for zone in layers.iter().filter_map(|layer| layer.time_zone.as_ref()?.as_ref()) {
+        check::format(draft, DAILY_LIFE)?;
+        check::time_zone(zone, &mut errors);
     }
     let known = old.map_or(0, |old| old.layers.len());
     errors.unless(layers.len() + known <= 2 * LAYERS_MAX && layers.len() <= LAYERS_MAX, || {
@@ -231,6 +235,7 @@ impl LayerFields {
             turn: self.turn,
             restrictions: self.restrictions,
             working_days: self.working_days.unwrap_or(old.is_some_and(|old| old.working_days)),
+            time_zone: self.time_zone.unwrap_or_else(|| old?.time_zone.clone()),
         }
     }
 }

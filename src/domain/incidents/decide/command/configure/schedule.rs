@@ -68,6 +68,7 @@ fn layer_fields(
         rotation_virtual_start: wanted.rotation_virtual_start,
         turn: wanted.turn,
         working_days: Some(wanted.working_days),
+        time_zone: Some(wanted.time_zone.clone()),
         restrictions: wanted.restrictions.clone(),
     })
 }
