@@ -25,6 +25,7 @@ pub mod absence;
 mod all_absent;
 pub mod changes;
 mod layer;
+pub mod moves;
 mod override_timeline;
 mod resolved_schedule;
 #[cfg(test)]
