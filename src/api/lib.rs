@@ -139,6 +139,7 @@ fn routes_with_token() -> Routes {
         tokens::routes(),
         undo::routes(),
         users::routes(),
+        on_call::preferences::routes(),
         webhooks::routes(),
     ];
     all.into_iter().fold(Routes::default(), Routes::merge)

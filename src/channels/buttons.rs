@@ -43,7 +43,8 @@ pub(super) fn buttons_for(purpose: Purpose) -> &'static [Button] {
         | Purpose::StatusChange
         | Purpose::Post
         | Purpose::Shift(_)
-        | Purpose::OptedOut => &[],
+        | Purpose::OptedOut
+        | Purpose::Notice(_) => &[],
     }
 }
 

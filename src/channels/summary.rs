@@ -14,9 +14,16 @@ pub(super) fn confirm_url(message: &Message) -> Option<String> {
     message.answer_url().filter(|_| message.is_test())
 }
 
-/// The subject with that link, for channels that have only one line.
+/// Where the reader of a notice acts.
+pub(super) fn notice_url(message: &Message) -> Option<&str> {
+    let MessageKind::Notice(notice) = &message.kind else { return None };
+    notice.url.as_deref()
+}
+
+/// The subject with one of these links, for channels that have only one line.
 pub(super) fn notice_line(message: &Message) -> String {
     let confirm = confirm_url(message).map(|url| format!(". To confirm it, open {url}"));
+    let confirm = confirm.or_else(|| notice_url(message).map(|url| format!(" {url}")));
     subject(message, usize::MAX) + &confirm.unwrap_or_default()
 }
 
@@ -27,6 +34,7 @@ pub(super) fn subject(message: &Message, chars_max: usize) -> String {
         MessageKind::Incidents(all) => incidents_text(all, chars_max),
         MessageKind::Shift(shift) => shift_text(message, shift),
         MessageKind::OptedOut => "pd cannot page you by text message: you replied STOP, CANCEL or the like. Text START to the same number".to_owned(),
+        MessageKind::Notice(notice) => cut(&one_line(&notice.headline), chars_max, "…"),
         MessageKind::Test { code: Some(code), .. } => format!("Your code for pd is {code}"),
         MessageKind::Test { code: None, .. } => "Test message: pd can reach you here".to_owned(),
     }
@@ -88,6 +96,7 @@ pub(super) fn kind(about: &AboutIncident) -> &'static str {
         | Purpose::Event(_)
         | Purpose::Shift(_)
         | Purpose::OptedOut
+        | Purpose::Notice(_)
         | Purpose::Ping => "",
     }
 }
@@ -110,7 +119,8 @@ pub(super) fn suggested_command(about: &AboutIncident) -> Option<SuggestedComman
         | Purpose::StatusChange
         | Purpose::Post
         | Purpose::Shift(_)
-        | Purpose::OptedOut => return None,
+        | Purpose::OptedOut
+        | Purpose::Notice(_) => return None,
         Purpose::Responder => ("Help", "help", "responder join"),
         Purpose::Reminder => ("Resolve", "resolve", "resolve"),
         Purpose::Triggered

@@ -38,7 +38,7 @@ use super::service::{Grouping, IntegrationSetup, RoutingKey, UrgencyRule};
 use super::support_hours::{ScheduledAction, SupportHours};
 use super::team::TeamChange;
 use super::token::Scope;
-use super::user::{Channel, NotificationRule, Occasion, Role, Urgency};
+use super::user::{Channel, NotificationRule, Occasion, Preferences, Role, Urgency};
 
 /// A requested change.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -426,6 +426,16 @@ pub enum Operation {
     },
     /// From format 6 on.
     RecordActivity(Box<Activity>),
+    /// From format 6 on, like all that follow.
+    SetPreferences {
+        user: UserId,
+        preferences: Preferences,
+    },
+    /// Create an override that its user knows of from another system, and is not told of.
+    ImportOverride {
+        schedule: ScheduleId,
+        new: NewOverride,
+    },
 }
 
 impl Operation {

@@ -30,6 +30,7 @@ pub mod incident_event;
 pub mod incidents;
 pub mod listing;
 pub mod maintenance;
+pub mod notice;
 pub mod notify;
 pub mod policy;
 pub mod privacy;

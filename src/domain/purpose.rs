@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::id::{ObjectId, UserId};
 use super::incident_event::IncidentEvent;
+use super::notice::Notice;
 use super::shift_notice::ShiftNotice;
 
 /// Why somebody gets a message. Those before `Responder` belong to the escalation: the user is to respond, and if
@@ -45,6 +46,8 @@ pub enum Purpose {
     Shift(ShiftNotice),
     /// The user has texted STOP from another contact method. It is about no incident. From format 6 on.
     OptedOut,
+    /// From format 6 on.
+    Notice(Notice),
 }
 
 impl Purpose {
@@ -62,7 +65,8 @@ impl Purpose {
             | Self::StatusChange
             | Self::Post
             | Self::Shift(_)
-            | Self::OptedOut => false,
+            | Self::OptedOut
+            | Self::Notice(_) => false,
         }
     }
 
@@ -77,7 +81,7 @@ impl Purpose {
     }
 
     pub fn is_about_incident(self) -> bool {
-        !matches!(self, Self::Ping | Self::Shift(_) | Self::OptedOut)
+        !matches!(self, Self::Ping | Self::Shift(_) | Self::OptedOut | Self::Notice(_))
     }
 
     /// Whether it is for people, rather than for an object that subscribes to events.

@@ -38,6 +38,16 @@ pub struct User {
     pub contact_methods: Vec<ContactMethod>,
     /// In order of creation.
     pub notification_rules: Vec<NotificationRule>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub preferences: Preferences,
+}
+
+/// What a user is told besides pages. From format 6 on.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Preferences {
+    /// No notices of changed shifts, and no summaries at handoffs.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub mutes_shift_notices: bool,
 }
 
 impl Object for User {

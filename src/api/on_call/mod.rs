@@ -11,6 +11,7 @@ pub(crate) mod notification_rules;
 pub(crate) mod oncalls;
 pub(crate) mod overrides;
 pub(crate) mod policies;
+pub(crate) mod preferences;
 pub(crate) mod reports;
 pub(crate) mod schedules;
 pub(crate) mod team_channels;

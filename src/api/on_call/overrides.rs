@@ -3,9 +3,9 @@
 use axum::extract::Path;
 use http::StatusCode;
 use pd_base::zone::Zone;
-use pd_domain::access::Access::{Observe, Respond};
+use pd_domain::access::Access::{Configure, Observe, Respond};
 use pd_domain::command::Operation;
-use pd_domain::format::MOVING_IN;
+use pd_domain::format::{DAILY_LIFE, MOVING_IN};
 use pd_domain::id::OverrideId;
 use pd_domain::schedule::changes::NewOverride;
 use pd_domain::schedule::{Schedule, Span, clip};
@@ -105,7 +105,11 @@ async fn create_one(
 ) -> Result<wire::Override, Error> {
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let new = parse(&zone, path, new)?;
-    let ask = Operation::CreateOverride { schedule: schedule.id, new };
+    let ask = if cx.query.flag("imported")? && cx.access() >= Configure && cx.state.format >= DAILY_LIFE {
+        Operation::ImportOverride { schedule: schedule.id, new }
+    } else {
+        Operation::CreateOverride { schedule: schedule.id, new }
+    };
     let id = cx.submit_new(ask, None, "override").await?;
     let schedule = cx.object::<Schedule>(&schedule.id.to_string())?;
     let made = schedule.overrides.iter().find(|entry| entry.id == OverrideId::from(id));

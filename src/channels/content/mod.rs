@@ -15,7 +15,7 @@ use pd_domain::purpose::Purpose;
 use pd_domain::user::Urgency;
 use pd_pipeline::notify::transport::{AboutIncident, Message, MessageKind};
 
-use super::summary::{SuggestedCommand, confirm_url, kind, subject, suggested_command};
+use super::summary::{SuggestedCommand, confirm_url, kind, notice_url, subject, suggested_command};
 use super::text::{cut, cut_bytes, lines, local_times, simple_signs};
 
 /// Maximum size of the details of one event, before a channel cuts them further.
@@ -36,6 +36,7 @@ pub(super) struct Content {
     pub(super) code: Option<String>,
     /// Where its recipient confirms it without a terminal.
     confirm_url: Option<String>,
+    notice_url: Option<String>,
     /// What follows the headline, if it is neither a test nor about incidents.
     remark: Option<String>,
     /// The reader's name.
@@ -99,6 +100,14 @@ impl Content {
                 (None, Some(format!("Times are in {zone}. `pd oncall` shows who is on call.")))
             }
             MessageKind::OptedOut => (None, Some("Your reply has changed no incident.".to_owned())),
+            MessageKind::Notice(notice) => {
+                let text = notice
+                    .url
+                    .iter()
+                    .map(|url| format!("{url}\n"))
+                    .chain(notice.lines.iter().map(|it| lines(it)));
+                (None, Some(text.collect::<Vec<_>>().join("\n")))
+            }
             MessageKind::Test { code, .. } => (code.clone(), None),
         };
         let duplicate = "This may be a duplicate: delivery of an earlier message is unconfirmed.";
@@ -107,6 +116,7 @@ impl Content {
             headline: subject(message, 250),
             code,
             confirm_url: confirm_url(message),
+            notice_url: notice_url(message).map(str::to_owned),
             remark,
             duplicate: message.may_repeat.then_some(duplicate),
             user: one_line(&message.to.name),
@@ -121,6 +131,9 @@ impl Content {
     pub(super) fn short(&self, chars_max: usize) -> String {
         if let Some(custom) = &self.custom {
             return cut(custom, chars_max, "...");
+        }
+        if let Some(url) = self.notice_url.as_ref().filter(|url| url.len() + SHORT_CHARS_MIN < chars_max) {
+            return format!("{}\n{url}", cut(&self.headline, chars_max - url.len() - 1, "..."));
         }
         let Some(first) = self.incidents.first() else {
             let confirm = self.confirm_url.as_ref().map(|url| format!(". To confirm it, open {url}"));

@@ -35,7 +35,8 @@ impl Keys {
             | Purpose::StatusChange
             | Purpose::Post
             | Purpose::Shift(_)
-            | Purpose::OptedOut => None,
+            | Purpose::OptedOut
+            | Purpose::Notice(_) => None,
         }
     }
 

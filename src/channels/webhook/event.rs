@@ -52,8 +52,10 @@ pub(super) fn ping(message: &Message) -> webhook::Body {
             agent: None,
             client: None,
             data: webhook::Data::Ping(webhook::Ping {
-                message: if matches!(message.kind, MessageKind::Shift(_) | MessageKind::OptedOut)
-                    || confirm_url(message).is_some()
+                message: if matches!(
+                    message.kind,
+                    MessageKind::Shift(_) | MessageKind::OptedOut | MessageKind::Notice(_)
+                ) || confirm_url(message).is_some()
                 {
                     notice_line(message)
                 } else {
@@ -120,7 +122,8 @@ fn event_type(about: &AboutIncident) -> String {
         | Purpose::StatusChange
         | Purpose::Post
         | Purpose::Shift(_)
-        | Purpose::OptedOut => about.incident.status.as_str(),
+        | Purpose::OptedOut
+        | Purpose::Notice(_) => about.incident.status.as_str(),
         Purpose::Escalated => "escalated",
         Purpose::Unacknowledged => "unacknowledged",
         Purpose::Reassigned => "reassigned",
@@ -152,7 +155,8 @@ fn occurred_at(message: &Message, about: &AboutIncident) -> Timestamp {
         | Purpose::StatusChange
         | Purpose::Post
         | Purpose::Shift(_)
-        | Purpose::OptedOut => incident.status_changed_at,
+        | Purpose::OptedOut
+        | Purpose::Notice(_) => incident.status_changed_at,
     }
 }
 
@@ -194,7 +198,8 @@ fn data(message: &Message, about: &AboutIncident) -> webhook::Data {
         | Purpose::StatusChange
         | Purpose::Post
         | Purpose::Shift(_)
-        | Purpose::OptedOut => incident_data(about),
+        | Purpose::OptedOut
+        | Purpose::Notice(_) => incident_data(about),
     }
 }
 

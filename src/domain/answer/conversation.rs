@@ -43,6 +43,7 @@ pub enum About {
         informs: Vec<IncidentNumber>,
     },
     Test,
+    /// Or another notice that needs no answer.
     Shift,
 }
 

@@ -165,7 +165,11 @@ pub(super) fn message_claimed(state: &mut State, ids: &[NotificationId], at: Tim
     let known = |id: &NotificationId| Some((state.rank(*id), state.notifications.get(id)?.queue_id(), *id));
     let Some((rank, queue, _)) = ids.iter().filter_map(known).min() else { return };
     let spec = queue.0.spec();
-    if !spec.bundles {
+    // Others can have notices sent, even by asking for codes, and must not use up what pages need.
+    let is_notice = |id: &NotificationId| {
+        state.pages.get(&id.page()).is_some_and(|page| matches!(page.purpose, Purpose::Notice(_)))
+    };
+    if !spec.bundles || ids.iter().all(is_notice) {
         return;
     }
     let window = if spec.rings && state.format >= RANKS_FORMAT { CALL_WINDOW } else { BUNDLE_WINDOW };

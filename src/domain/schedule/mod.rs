@@ -156,6 +156,12 @@ pub struct Override {
     pub created_at: Timestamp,
 }
 
+impl Override {
+    pub fn span(&self) -> Span {
+        Span { start: self.start, end: self.end }
+    }
+}
+
 /// The schedules by which users came to a level of a policy, and those with nobody on call.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct LevelOnCall {

@@ -18,6 +18,7 @@ use pd_domain::responder::{Reply, Responder};
 use pd_domain::shift_notice::ShiftNotice;
 use pd_domain::user::Urgency;
 
+use super::notices::Writer;
 use super::sender::{Claim, Item};
 use super::transport::{AboutEntry, AboutIncident, AboutShift, Addressee, Message, MessageKind};
 use super::why::why;
@@ -181,6 +182,8 @@ pub(super) fn message(
     let parts: Vec<_> = parts.collect();
     let (kind, token) = if needed.first()?.purpose == Purpose::OptedOut {
         (MessageKind::OptedOut, None)
+    } else if let Some(text) = (Writer { state, to: &to, now: at }).text(needed.first()?.purpose) {
+        (MessageKind::Notice(text), None)
     } else if parts.is_empty() {
         // A token without incidents is that of a test.
         (notice(state, claim, needed.first()?.purpose, context.keyring, at), token(Vec::new()))

@@ -101,7 +101,8 @@ fn has_details(purpose: Purpose) -> bool {
         | Purpose::Ping
         | Purpose::StatusChange
         | Purpose::Shift(_)
-        | Purpose::OptedOut => false,
+        | Purpose::OptedOut
+        | Purpose::Notice(_) => false,
         Purpose::Event(event) => event.what == EventType::Triggered,
         Purpose::Triggered
         | Purpose::Escalated

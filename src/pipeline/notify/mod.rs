@@ -12,6 +12,7 @@ pub mod events;
 #[cfg(any(test, feature = "testing"))]
 pub mod fixture;
 pub mod metrics;
+mod notices;
 pub mod preview;
 mod recipient;
 pub(crate) mod send_capacity;

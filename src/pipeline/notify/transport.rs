@@ -58,6 +58,7 @@ pub enum MessageKind {
     Shift(AboutShift),
     /// The reader has texted STOP from another contact method.
     OptedOut,
+    Notice(NoticeText),
     /// A user tests whether messages arrive.
     Test {
         /// Confirms a new address to whoever gets it.
@@ -72,14 +73,20 @@ impl Message {
     pub fn about(&self) -> &[AboutIncident] {
         match &self.kind {
             MessageKind::Incidents(about) => about,
-            MessageKind::Shift(_) | MessageKind::OptedOut | MessageKind::Test { .. } => &[],
+            MessageKind::Shift(_)
+            | MessageKind::OptedOut
+            | MessageKind::Notice(_)
+            | MessageKind::Test { .. } => &[],
         }
     }
 
     pub fn about_mut(&mut self) -> &mut [AboutIncident] {
         match &mut self.kind {
             MessageKind::Incidents(about) => about,
-            MessageKind::Shift(_) | MessageKind::OptedOut | MessageKind::Test { .. } => &mut [],
+            MessageKind::Shift(_)
+            | MessageKind::OptedOut
+            | MessageKind::Notice(_)
+            | MessageKind::Test { .. } => &mut [],
         }
     }
 
@@ -96,7 +103,7 @@ impl Message {
     /// Whether an answer only says that it has arrived: a user's test, a code, or the test page before a shift.
     pub fn is_test(&self) -> bool {
         match &self.kind {
-            MessageKind::Incidents(_) | MessageKind::OptedOut => false,
+            MessageKind::Incidents(_) | MessageKind::OptedOut | MessageKind::Notice(_) => false,
             MessageKind::Shift(shift) => shift.kind == ShiftNoticeKind::Test,
             MessageKind::Test { .. } => true,
         }
@@ -112,10 +119,21 @@ impl Message {
         match &self.kind {
             MessageKind::Incidents(about) => about.iter().any(is_loud),
             MessageKind::Shift(_) => self.is_test(),
-            MessageKind::OptedOut => false,
+            MessageKind::OptedOut | MessageKind::Notice(_) => false,
             MessageKind::Test { urgency, .. } => *urgency == Urgency::High,
         }
     }
+}
+
+/// What a notice says. All of it may contain what users wrote.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct NoticeText {
+    /// One line that says enough by itself.
+    pub headline: String,
+    /// For channels with room for more.
+    pub lines: Vec<String>,
+    /// Where the reader acts.
+    pub url: Option<String>,
 }
 
 /// The handoff that a message is about.

@@ -27,7 +27,9 @@ pub(super) fn why(
             "its urgency was raised: an event was worse than all before".to_owned()
         }
         Purpose::Triggered | Purpose::Escalated => on_call(state, incident, user?)?,
-        Purpose::Event(_) | Purpose::Ping | Purpose::Shift(_) | Purpose::OptedOut => return None,
+        Purpose::Event(_) | Purpose::Ping | Purpose::Shift(_) | Purpose::OptedOut | Purpose::Notice(_) => {
+            return None;
+        }
         Purpose::StatusChange | Purpose::Post => {
             status(state, incident).or_else(|| awaited(state, incident))?
         }

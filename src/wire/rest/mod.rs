@@ -31,6 +31,7 @@ pub mod message_preview;
 pub mod note;
 pub mod notification_rule;
 pub mod oncall;
+pub mod preferences;
 pub mod priority;
 pub mod reference;
 pub mod report;

@@ -63,8 +63,13 @@ pub(super) async fn import_overrides(
         let user = ReferenceInput::new(Kind::User, user);
         let new = OverrideCreate { start: wanted.start.clone(), end: wanted.end.clone(), user };
         let body = serde_json::to_value(OverridesCreate { one: None, many: Some(vec![new]) })?;
-        let answer =
-            client.send(&Request::command(Method::POST, path, body).with_key(client.fresh_key())).await?;
+        let answer = client
+            .send(
+                &Request::command(Method::POST, path, body)
+                    .with("imported", "true")
+                    .with_key(client.fresh_key()),
+            )
+            .await?;
         match answer.read::<Vec<OverrideOutcome>>()?.iter().find(|outcome| outcome.status >= 400) {
             Some(refused) => {
                 let why = refused.errors.as_deref().unwrap_or_default().join(", ");

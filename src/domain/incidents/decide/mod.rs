@@ -16,6 +16,7 @@ mod heartbeat;
 mod hold;
 mod information;
 mod level;
+mod moved_shifts;
 mod notify;
 mod page;
 mod publish;

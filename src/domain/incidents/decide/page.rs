@@ -8,10 +8,11 @@ use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{Incident, LevelPage, PageState, UnreachedReason};
 use crate::incidents::fact::{Fact, PageContact, PageStep, UserPaged};
 use crate::incidents::state::State;
+use crate::notice::Notice;
 use crate::purpose::Purpose;
 use crate::recipient::Recipient;
 use crate::team_channel::TeamChannel;
-use crate::user::{ContactMethod, NotificationRule, Occasion, Urgency, User};
+use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency, User};
 
 /// Pages the assignees of all incidents that were opened or escalated in this batch and are still triggered.
 pub(super) fn decide(draft: &mut Draft) {
@@ -121,6 +122,35 @@ pub(super) fn tell_user(
 pub(super) fn send_codes(draft: &mut Draft, user: &User, by: impl Fn(&ContactMethod) -> bool) {
     let contacts = user.contact_methods.iter().filter(|method| by(method)).map(page_contact).collect();
     tell(draft, Recipient::User(user.id), contacts, None, Purpose::Ping, Urgency::Low);
+}
+
+pub(super) fn send_notice(draft: &mut Draft, user: &User, notice: Notice, by: &[ContactMethodId]) {
+    let contacts = user.contact_methods.iter().filter(|it| by.contains(&it.id)).map(page_contact).collect();
+    tell(draft, Recipient::User(user.id), contacts, None, Purpose::Notice(notice), Urgency::Low);
+}
+
+/// The contact methods by which a page of this urgency comes first.
+pub(super) fn first_methods(user: &User, urgency: Urgency) -> Vec<ContactMethodId> {
+    let steps = page_steps(user, urgency, Timestamp::EPOCH);
+    steps.iter().take_while(|step| step.due == steps[0].due).map(|step| step.contact.id).collect()
+}
+
+/// Where notices go: like pages of low urgency, but never by a call.
+pub(super) fn notice_methods(user: &User) -> Vec<ContactMethodId> {
+    let (first, written) = (first_methods(user, Urgency::Low), || written_methods(user).map(|it| it.id));
+    let found: Vec<_> = written().filter(|id| first.contains(id)).collect();
+    if found.is_empty() { written().take(1).collect() } else { found }
+}
+
+/// Those by which an urgent page comes in writing, and not by mail.
+pub(super) fn telephone_methods(user: &User) -> Vec<ContactMethodId> {
+    let steps = page_steps(user, Urgency::High, Timestamp::EPOCH);
+    let others = written_methods(user).filter(|it| it.channel != Channel::Email).map(|it| it.id);
+    others.filter(|id| steps.iter().any(|step| step.contact.id == *id)).collect()
+}
+
+fn written_methods(user: &User) -> impl Iterator<Item = &ContactMethod> {
+    user.contact_methods.iter().filter(|it| !it.channel.spec().rings && it.health.opted_out_at().is_none())
 }
 
 pub(super) fn tell_team(draft: &mut Draft, to: &TeamChannel, about: Option<&Incident>, purpose: Purpose) {

@@ -13,10 +13,11 @@ use crate::id::{ContactMethodId, ObjectId, ScheduleId, UserId};
 use crate::incidents::fact::Fact;
 use crate::incidents::state::State;
 use crate::incidents::table::Object as _;
+use crate::policy::EscalationPolicy;
 use crate::purpose::Purpose;
 use crate::schedule::{ResolvedSchedule, Schedule, Span};
 use crate::shift_notice::{Announcement, Interest, ShiftNotice, ShiftNoticeKind, ShiftTest, ShiftWatch};
-use crate::user::{NOTICES_FORMAT, Occasion, Urgency, User};
+use crate::user::{NOTICES_FORMAT, Occasion, Urgency};
 
 /// Maximum number of schedules that one decision checks. The others are due for the next one.
 const CHECKS_MAX: usize = 64;
@@ -106,12 +107,17 @@ fn affected(old: &State, new: &State) -> BTreeSet<ScheduleId> {
     found.into_iter().map(ScheduleId::from).collect()
 }
 
+/// The policies for whose sake users are told of a schedule's shifts.
+pub(super) fn policies_in_use(state: &State, id: ScheduleId) -> impl Iterator<Item = &Arc<EscalationPolicy>> {
+    state
+        .policies
+        .referrers(id)
+        .filter(|it| it.hand_off_always || state.services.referrers(it.id).next().is_some())
+}
+
 fn interests(state: &State, schedule: &Schedule) -> Interests {
     let mut all = Interests::new();
-    let policies = || {
-        let policies = state.policies.referrers(schedule.id);
-        policies.filter(|it| it.hand_off_always || state.services.referrers(it.id).next().is_some())
-    };
+    let policies = || policies_in_use(state, schedule.id);
     if policies().next().is_none() {
         return all;
     }
@@ -130,16 +136,13 @@ fn interests(state: &State, schedule: &Schedule) -> Interests {
             }
         }
         if let Some(advance) = test {
-            all.insert(Interest { user: user.id, kind: ShiftNoticeKind::Test, advance }, first_methods(user));
+            all.insert(
+                Interest { user: user.id, kind: ShiftNoticeKind::Test, advance },
+                page::first_methods(user, Urgency::High),
+            );
         }
     }
     all
-}
-
-/// Those by which an urgent page comes first.
-fn first_methods(user: &User) -> Vec<ContactMethodId> {
-    let steps = page::page_steps(user, Urgency::High, Timestamp::EPOCH);
-    steps.iter().take_while(|step| step.due == steps[0].due).map(|step| step.contact.id).collect()
 }
 
 fn check(draft: &mut Draft, id: ScheduleId) {

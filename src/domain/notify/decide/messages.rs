@@ -65,7 +65,9 @@ impl Draft {
                 informs: informs.difference(&asks).copied().collect(),
                 asks: Vec::from_iter(asks),
             }
-        } else if matches!(page.purpose, Purpose::Shift(notice) if notice.kind != ShiftNoticeKind::Test) {
+        } else if matches!(page.purpose, Purpose::Shift(notice) if notice.kind != ShiftNoticeKind::Test)
+            || matches!(page.purpose, Purpose::Notice(_))
+        {
             About::Shift
         } else {
             About::Test

@@ -169,6 +169,7 @@ impl Bench {
         };
         let contact_methods = Channel::ALL.iter().map(|channel| method(*channel)).collect();
         let user = User {
+            preferences: Default::default(),
             id: user_id(),
             email: seal("ann@example.org"),
             key,

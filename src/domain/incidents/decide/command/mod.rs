@@ -45,7 +45,7 @@ pub(super) use schedule::preview;
 use pd_base::mutants::{self, Mutant};
 
 use super::draft::Draft;
-use super::handover;
+use super::{handover, moved_shifts};
 use crate::action::ActionKind;
 use crate::activity::Activity;
 use crate::command::{Actor, Command, CommandOutput, CommandResult, Operation, Rejection};
@@ -76,6 +76,9 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
         Ok(done) => {
             draft.merge_team_facts(&checkpoint);
             handover::recheck(draft, &checkpoint);
+            if !matches!(command.operation, Operation::ImportOverride { .. }) {
+                moved_shifts::tell(draft, checkpoint.state(), command.actor.user);
+            }
             audit::record(draft, &checkpoint, command);
             CommandResult::Done(done)
         }
@@ -266,6 +269,11 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         }
         Operation::ChangePoll { provider, change } => answer::change_poll(draft, provider, change),
         Operation::RecordActivity(activity) => record_activity(draft, activity),
+        Operation::SetPreferences { user, preferences } => user::set_preferences(draft, *user, preferences),
+        Operation::ImportOverride { schedule, new } => {
+            check::format(draft, format::DAILY_LIFE)?;
+            undo_override::create(draft, user, *schedule, new)
+        }
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
 }

@@ -10,7 +10,9 @@ use crate::id::{ContactMethodId, NotificationRuleId, ObjectId, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::sealed::Sealed;
-use crate::user::{Channel, ContactHealth, ContactMethod, NotificationRule, Occasion, Urgency, User};
+use crate::user::{
+    Channel, ContactHealth, ContactMethod, NotificationRule, Occasion, Preferences, Urgency, User,
+};
 
 const NAME_MAX: usize = 100;
 const METHODS_MAX: usize = 50;
@@ -54,6 +56,7 @@ pub(super) fn create_without_methods(draft: &mut Draft, id: UserId, new: &NewUse
         created_at: draft.now,
         contact_methods: Vec::new(),
         notification_rules: Vec::new(),
+        preferences: Preferences::default(),
     })));
 }
 
@@ -114,6 +117,20 @@ fn check_fields(draft: &Draft, id: Option<UserId>, change: &UserChange) -> Resul
         errors.text("color", color, LABEL_MAX);
     }
     errors.into_invalid()
+}
+
+pub(super) fn set_preferences(
+    draft: &mut Draft,
+    id: UserId,
+    preferences: &Preferences,
+) -> Result<CommandOutput, Rejection> {
+    check::format(draft, crate::format::DAILY_LIFE)?;
+    let old = check::find::<User>(draft, id)?;
+    let new = User { preferences: preferences.clone(), ..(*old).clone() };
+    if new != *old {
+        draft.emit(Fact::UserUpdated(Box::new(new)));
+    }
+    Ok(CommandOutput::Changed)
 }
 
 pub(super) fn choose_last_resort(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {

@@ -1,0 +1,24 @@
+//! Messages that tell users what concerns them, and are about no incident. None of them wakes anybody. From format 6 on.
+
+use serde::{Deserialize, Serialize};
+
+use super::id::{ScheduleId, UserId};
+use super::schedule::Span;
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Notice {
+    ShiftGained(MovedShift),
+    ShiftLost(MovedShift),
+}
+
+/// The first shift that a change gave to a user, or took from them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct MovedShift {
+    pub schedule: ScheduleId,
+    pub span: Span,
+    /// Number of later ones that were found.
+    pub more: u8,
+    /// `None`: a program, or a calendar.
+    pub by: Option<UserId>,
+}

@@ -1,0 +1,50 @@
+//! Writes notices, by the latest state and in the reader's time zone.
+
+mod shifts;
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use pd_domain::incidents::state::State;
+use pd_domain::incidents::table::Object;
+use pd_domain::notice::Notice;
+use pd_domain::purpose::Purpose;
+use pd_domain::schedule::{Span, TIME_MAX};
+
+use super::transport::{Addressee, NoticeText};
+
+pub(super) struct Writer<'a> {
+    pub(super) state: &'a State,
+    pub(super) to: &'a Addressee,
+    pub(super) now: Timestamp,
+}
+
+impl Writer<'_> {
+    /// `None`: a message with this purpose is no notice.
+    pub(super) fn text(&self, purpose: Purpose) -> Option<NoticeText> {
+        let Purpose::Notice(notice) = purpose else { return None };
+        Some(match notice {
+            Notice::ShiftGained(shift) => self.shift_gained(shift),
+            Notice::ShiftLost(shift) => self.shift_lost(shift),
+        })
+    }
+
+    fn name<T: Object>(&self, id: T::Id) -> Arc<str> {
+        T::table(self.state).get(&id).map_or("(removed)", |it| it.name()).into()
+    }
+
+    /// `Mon 5 Jan 09:00`
+    fn time(&self, at: Timestamp) -> String {
+        self.to.zone.civil(at).strftime("%a %-d %b %H:%M").to_string()
+    }
+
+    fn span(&self, span: Span) -> String {
+        let start = if span.start <= self.now { "now".to_owned() } else { self.time(span.start) };
+        let end = if span.end < TIME_MAX { self.time(span.end) } else { "further notice".to_owned() };
+        format!("from {start} until {end}")
+    }
+
+    fn zone_line(&self) -> String {
+        format!("Times are in {}.", self.to.zone.name())
+    }
+}
