@@ -35,6 +35,10 @@ pub enum ActionKind {
     Change,
     CreateOverride,
     DeleteOverride,
+    /// From format 6 on.
+    Swap,
+    /// Any other change of who is on call: going away, for example. From format 6 on.
+    ChangeShifts,
 }
 
 impl ActionKind {
@@ -48,6 +52,8 @@ impl ActionKind {
         match self {
             Self::CreateOverride => "create an override",
             Self::DeleteOverride => "delete an override",
+            Self::Swap => "swap shifts",
+            Self::ChangeShifts => "change shifts",
             other => other.as_str(),
         }
     }
@@ -60,8 +66,9 @@ impl ActionKind {
             | Self::Snooze
             | Self::Merge
             | Self::CreateOverride
-            | Self::DeleteOverride => true,
-            Self::Open | Self::Unacknowledge | Self::Resolve | Self::Change => false,
+            | Self::DeleteOverride
+            | Self::Swap => true,
+            Self::Open | Self::Unacknowledge | Self::Resolve | Self::Change | Self::ChangeShifts => false,
         }
     }
 }
@@ -94,6 +101,9 @@ pub struct OverrideChange {
     /// Overrides of the same time that took precedence over it before it was deleted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub over: Vec<OverrideId>,
+    /// The other overrides of a swap.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub others: Vec<Override>,
 }
 
 /// What an undo restores of an incident. Fields are as in [`Incident`].

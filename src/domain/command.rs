@@ -431,6 +431,11 @@ pub enum Operation {
         user: UserId,
         preferences: Preferences,
     },
+    /// Create all of these overrides, or none.
+    SwapTurns {
+        schedule: ScheduleId,
+        overrides: Vec<NewOverride>,
+    },
     /// Create an override that its user knows of from another system, and is not told of.
     ImportOverride {
         schedule: ScheduleId,

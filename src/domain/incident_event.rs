@@ -79,7 +79,9 @@ impl EventType {
                 | ActionKind::Resolve
                 | ActionKind::Change
                 | ActionKind::CreateOverride
-                | ActionKind::DeleteOverride => return None,
+                | ActionKind::DeleteOverride
+                | ActionKind::Swap
+                | ActionKind::ChangeShifts => return None,
             },
             LogEntryKind::Triggered { .. }
             | LogEntryKind::Repeated { .. }

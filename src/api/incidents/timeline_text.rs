@@ -227,10 +227,14 @@ fn action_name(what: ActionKind) -> &'static str {
         ActionKind::Escalate => "the escalation",
         ActionKind::Snooze => "the snooze",
         ActionKind::Merge => "the merge",
-        ActionKind::CreateOverride | ActionKind::DeleteOverride => "the change of an override",
-        ActionKind::Open | ActionKind::Unacknowledge | ActionKind::Resolve | ActionKind::Change => {
-            "the change"
+        ActionKind::CreateOverride | ActionKind::DeleteOverride | ActionKind::Swap => {
+            "the change of an override"
         }
+        ActionKind::Open
+        | ActionKind::Unacknowledge
+        | ActionKind::Resolve
+        | ActionKind::Change
+        | ActionKind::ChangeShifts => "the change",
     }
 }
 

@@ -1,19 +1,24 @@
 //! `/schedules/{id}/overrides`
 
+use std::time::Duration;
+
 use axum::extract::Path;
 use http::StatusCode;
+use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::{Configure, Observe, Respond};
 use pd_domain::command::Operation;
 use pd_domain::format::{DAILY_LIFE, MOVING_IN};
-use pd_domain::id::OverrideId;
+use pd_domain::id::{OverrideId, UserId};
 use pd_domain::schedule::changes::NewOverride;
 use pd_domain::schedule::{Schedule, Span, clip};
+use pd_domain::user::User;
+use pd_wire::rest::analysis::Period;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::schedule as wire;
 use pd_wire::rest::schedule::{OverrideCreate, OverrideOutcome, OverridesCreate};
 
-use super::schedules::{check_range, is_instant, parse_time};
+use super::schedules::{check_cost, check_range, is_instant, parse_time};
 use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
@@ -23,13 +28,17 @@ use crate::routes::Routes;
 
 /// Maximum number of overrides in one request.
 const OVERRIDES_MAX: usize = 100;
+/// How far ahead a turn is searched.
+pub(crate) const TURN_WITHIN: Duration = Duration::from_hours(90 * 24);
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
         .get("/schedules/{id}/overrides", Observe, list)
         .post("/schedules/{id}/overrides", Respond, create)
-        // An addition of `pd`.
+        // Additions of `pd`.
         .post("/schedules/{id}/swaps", Respond, swap)
+        .get("/schedules/{id}/turn", Observe, turn)
+        .computes()
         .delete("/schedules/{id}/overrides/{override_id}", Respond, delete)
 }
 
@@ -141,15 +150,46 @@ fn parse(zone: &Zone, path: &str, new: &OverrideCreate) -> Result<NewOverride, E
     })
 }
 
-/// Creates two overrides, or none.
+/// Creates all overrides, or none.
 async fn swap(mut cx: RequestContext, Path(id): Path<String>, Body(new): Body<OverridesCreate>) -> Reply {
     cx.require_format(MOVING_IN)?;
     let schedule = cx.object::<Schedule>(&id)?;
-    let Some([one, other]) = new.many.as_deref() else {
-        return Err(Error::invalid("overrides: expected two"));
+    let Some(all) = new.many.filter(|all| (2..=OVERRIDES_MAX).contains(&all.len())) else {
+        return Err(Error::invalid(format!("overrides: expected 2 to {OVERRIDES_MAX}")));
     };
-    let zone = Zone::named_or_utc(&schedule.time_zone);
-    let overrides = [parse(&zone, "overrides[0]", one)?, parse(&zone, "overrides[1]", other)?];
-    cx.submit(Operation::SwapShifts { schedule: schedule.id, overrides }, None).await?;
+    let (zone, schedule) = (Zone::named_or_utc(&schedule.time_zone), schedule.id);
+    let all = all.iter().enumerate().map(|(index, new)| parse(&zone, &format!("overrides[{index}]"), new));
+    let operation = match all.collect::<Result<Vec<_>, _>>()?.try_into() {
+        Ok(overrides) => Operation::SwapShifts { schedule, overrides },
+        Err(overrides) => {
+            cx.require_format(DAILY_LIFE).map(|()| Operation::SwapTurns { schedule, overrides })?
+        }
+    };
+    cx.submit(operation, None).await?;
     reply::no_content()
+}
+
+/// What is still to come of the turn of the user `user_id` at the time `at`, or of their next.
+async fn turn(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let schedule = cx.object::<Schedule>(&id)?;
+    let user = cx.object::<User>(cx.query.get("user_id").unwrap_or_default())?;
+    let zone = Zone::named_or_utc(&schedule.time_zone);
+    let period = |span: Span| Period { start: zone.to_iso(span.start), end: zone.to_iso(span.end) };
+    reply::many(
+        remaining_turn(&cx, &schedule, user.id, cx.query.time("at")?)?.into_iter().map(period).collect(),
+    )
+}
+
+pub(crate) fn remaining_turn(
+    cx: &RequestContext,
+    schedule: &Schedule,
+    user: UserId,
+    at: Option<Timestamp>,
+) -> Result<Vec<Span>, Error> {
+    let ahead = Span { start: cx.deps().clock.now().whole_second(), ..Span::ALWAYS };
+    let start = ahead.start.max(at.unwrap_or(ahead.start));
+    let range = Span { start, end: start.plus(TURN_WITHIN) };
+    check_cost(schedule.cost(range))?;
+    let turn = cx.state.resolve_schedule(schedule).turn_of(user, range);
+    Ok(turn.into_iter().filter_map(|span| clip(span, ahead)).collect())
 }

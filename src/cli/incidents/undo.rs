@@ -19,9 +19,9 @@ Examples:
 
 /// Undo your last action
 ///
-/// Reverts an acknowledgement, assignment, escalation, snooze, merge or override of the last 10 minutes, unless another
-/// user has acted on the incident since. Escalation continues where it was. A created override is deleted, and a
-/// deleted one restored, from now on. Notifications that were sent stay sent, and nobody is notified of the undo.
+/// Reverts an acknowledgement, assignment, escalation, snooze, merge, override or swap of the last 10 minutes, unless
+/// another user has acted on the incident since. Escalation continues where it was. A created override is deleted, and a
+/// deleted one restored, from now on. Notifications that were sent stay sent; only those whose shifts change are told.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
@@ -65,7 +65,9 @@ fn describe_override(ScheduleOverride { entry, schedule }: &ScheduleOverride) ->
 
 fn describe(undone: &Undo) -> String {
     let mut told = String::new();
-    if let Some(cover) = &undone.cover {
+    if let Some(cover) = undone.cover.as_ref().filter(|_| undone.action == "swap") {
+        told += &format!("undid the swap in {}\n", escape(cover.schedule.name()));
+    } else if let Some(cover) = &undone.cover {
         let did = if undone.action == "create_override" { "deleted" } else { "restored" };
         told += &format!("{did} the override: {}\n", describe_override(cover));
     }

@@ -6,7 +6,7 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use serde::{Deserialize, Serialize};
 
-use super::absence::Absences;
+use super::absence::{Absences, merge_spans};
 use super::override_timeline::{OverrideTimeline, on_call};
 use super::{Layer, Override, Schedule, Span, TIME_MAX, TIME_MIN};
 use crate::id::{LayerId, OverrideId, UserId};
@@ -85,6 +85,25 @@ impl<'a> ResolvedSchedule<'a> {
         let at = bounded(at);
         let (span, on_call) = self.at(at);
         Some(self.extended(Shift { span, on_call: on_call? }))
+    }
+
+    /// The user's shift at the start of `range`, or their first in it, with the other shifts of the same turn: a layer
+    /// with restrictions has several. Empty: there is none, or it never ends.
+    pub fn turn_of(&self, user: UserId, range: Span) -> Vec<Span> {
+        let Some(first) = self.shifts(range).into_iter().find(|it| it.on_call.user == user) else {
+            return Vec::new();
+        };
+        let mut spans = vec![self.extended(first).span];
+        if let OnCallSource::Layer(id) = first.on_call.by
+            && let Some(layer) = self.schedule.layer(id)
+            && let turn = layer.turn(self.zone_of(layer), first.span.start).0
+            && turn != Span::ALWAYS
+        {
+            let is_same = |it: &Shift| (it.on_call.user, it.on_call.by) == (user, first.on_call.by);
+            spans.extend(self.shifts(turn).into_iter().filter(is_same).map(|it| it.span));
+        }
+        spans.retain(|span| span.end < TIME_MAX);
+        merge_spans(spans)
     }
 
     /// When the on-call user next changes after `at`; `None`: never. After 200 pieces without a change it returns the

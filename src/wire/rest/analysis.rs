@@ -65,6 +65,8 @@ pub struct Period {
     pub end: String,
 }
 
+named! { Period: "period", "periods"; }
+
 /// The body of `POST /simulate`.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Simulate {

@@ -8,15 +8,15 @@ use super::schedule::Override;
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 pub struct LastAction {
-    /// `acknowledge`, `assign`, `escalate`, `snooze`, `merge`, `create_override`, `delete_override`; or one that cannot
-    /// be undone: `open`, `unacknowledge`, `resolve`, `change`.
+    /// `acknowledge`, `assign`, `escalate`, `snooze`, `merge`, `create_override`, `delete_override`, `swap`; or one that
+    /// cannot be undone: `open`, `unacknowledge`, `resolve`, `change`, `change_shifts`.
     pub action: String,
     pub at: String,
     /// Until when it can be undone; null: it cannot.
     pub undoable_until: Option<String>,
     /// Incidents for which it can be undone.
     pub incidents: Vec<Reference>,
-    /// The override that was created, or as it was before it was deleted.
+    /// The override that was created, or as it was before it was deleted; of a swap, the first.
     #[serde(rename = "override", skip_serializing_if = "Option::is_none")]
     pub cover: Option<ScheduleOverride>,
 }

@@ -1,14 +1,15 @@
-//! `pd override swap`: two users exchange a shift each.
+//! `pd override swap`: two users exchange a turn each.
 
 use http::Method;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_client::{Client, Request};
+use pd_wire::rest::analysis::Period;
 use pd_wire::rest::schedule::{OverridesCreate, Schedule};
 use pd_wire::rest::user::User;
 use serde_json::json;
 
-use super::{DEFAULT_RANGE, ScheduleZoneArgs, new_override};
+use super::{ScheduleZoneArgs, new_override};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::lookup;
@@ -21,9 +22,10 @@ Examples:
   $ pd override swap primary --with bob
   $ pd override swap primary --user ann --on 2027-12-24 --with bob --their 2027-12-31 --dry-run";
 
-/// Swap a shift with somebody
+/// Swap a turn with somebody
 ///
-/// Creates two overrides, or none. Of a shift that has begun, the rest is swapped.
+/// Creates an override for each shift of the two turns, or none. Of a turn that has begun, the rest is swapped. `pd undo`
+/// takes it back.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Swap {
@@ -61,18 +63,18 @@ pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exi
             CliError::usage("both shifts are of the same user", "name somebody else with --with").into()
         );
     }
-    let first = shift(&client, &path, &one, clock.parse_start(&args.on)?).await?;
-    let second =
-        shift(&client, &path, &other, args.their.map_or(Ok(first.1), |typed| clock.parse_start(&typed))?)
-            .await?;
-    let swapped = [(&other, first), (&one, second)];
-    let overrides = swapped.map(|(user, (start, end))| new_override(user, start.max(now), end));
-    let lines = swapped
-        .map(|(user, (start, end))| {
-            format!("\n  {} {}", escape(&user.name), clock.format_span(start.max(now), end))
-        })
-        .concat();
-    let body = OverridesCreate { one: None, many: Some(overrides.into()) };
+    let first = turn(&client, &path, &one, clock.parse_start(&args.on)?).await?;
+    let first_end = first.last().map_or(now, |(_, end)| *end);
+    let their = args.their.map_or(Ok(first_end), |typed| clock.parse_start(&typed))?;
+    let second = turn(&client, &path, &other, their).await?;
+    let (mut overrides, mut lines) = (Vec::new(), String::new());
+    for (user, (start, end)) in
+        first.into_iter().map(|it| (&other, it)).chain(second.into_iter().map(|it| (&one, it)))
+    {
+        overrides.push(new_override(user, start, end));
+        lines += &format!("\n  {} {}", escape(&user.name), clock.format_span(start, end));
+    }
+    let body = OverridesCreate { one: None, many: Some(overrides) };
     if let Some(exit) = args.dry.report(session, "swap", &body, &format!("put on call:{lines}"))? {
         return Ok(exit);
     }
@@ -86,25 +88,25 @@ pub(super) async fn run(session: &mut Session, args: Swap) -> anyhow::Result<Exi
     Ok(Exit::Ok)
 }
 
-/// The whole of the user's shift at this time, or of the next.
-async fn shift(
+/// The shifts of the user's turn at this time, or of the next.
+async fn turn(
     client: &Client,
     path: &str,
     user: &User,
     at: Timestamp,
-) -> anyhow::Result<(Timestamp, Timestamp)> {
-    let request = Request::get(path)
-        .with("since", at.to_iso())
-        .with("until", at.plus(DEFAULT_RANGE).to_iso())
-        .with("overflow", "true");
-    let schedule = client.one::<Schedule>(&request).await?;
-    let mut entries = schedule.final_schedule.iter().flat_map(|it| &it.rendered_schedule_entries);
-    entries
-        .find(|entry| entry.user.id == user.head.id)
-        .and_then(|entry| Timestamp::parse(&entry.start).zip(Timestamp::parse(entry.end.as_deref()?)))
-        .ok_or_else(|| {
-            let message =
-                format!("{} has no shift to swap in the 90 days from {}", escape(&user.name), at.to_iso());
-            CliError::not_found(message, "`pd override create` covers a shift without one in return").into()
-        })
+) -> anyhow::Result<Vec<(Timestamp, Timestamp)>> {
+    let request = Request::get(format!("{path}/turn")).with("user_id", &user.head.id).with("at", at.to_iso());
+    let shifts = client.many::<Period>(&request).await?;
+    let shifts: Vec<_> =
+        shifts.iter().filter_map(|it| Timestamp::parse(&it.start).zip(Timestamp::parse(&it.end))).collect();
+    if shifts.is_empty() {
+        let message =
+            format!("{} has no shift to swap in the 90 days from {}", escape(&user.name), at.to_iso());
+        return Err(CliError::not_found(
+            message,
+            "`pd override create` covers a shift without one in return",
+        )
+        .into());
+    }
+    Ok(shifts)
 }

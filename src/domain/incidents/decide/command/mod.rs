@@ -260,7 +260,13 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::VerifyContactMethod { user, id, address } => {
             contact_method::verify(draft, *user, *id, address)
         }
-        Operation::SwapShifts { schedule, overrides } => overrides::swap(draft, *schedule, overrides),
+        Operation::SwapShifts { schedule, overrides } => {
+            undo_override::swap(draft, user, *schedule, overrides)
+        }
+        Operation::SwapTurns { schedule, overrides } => {
+            check::format(draft, format::DAILY_LIFE)?;
+            undo_override::swap(draft, user, *schedule, overrides)
+        }
         Operation::RateIncident { incident, worth_it } => rating::rate(draft, user, *incident, *worth_it),
         Operation::AdvanceForward(progress) => forward::advance(draft, progress),
         Operation::ReceiveAnswer(received) => answer::receive(draft, received),

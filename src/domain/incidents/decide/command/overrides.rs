@@ -4,8 +4,7 @@ use pd_base::time::Timestamp;
 
 use super::check::{self, Errors};
 use super::schedule::{ENDED_KEPT_FOR, check_time};
-use crate::command::{CommandOutput, Rejection};
-use crate::format::MOVING_IN;
+use crate::command::Rejection;
 use crate::id::{OverrideId, ScheduleId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
@@ -67,16 +66,4 @@ pub(super) fn delete(draft: &mut Draft, schedule: ScheduleId, id: OverrideId) ->
         draft.emit(Fact::OverrideSet { schedule, entry });
     }
     Ok(())
-}
-
-pub(super) fn swap(
-    draft: &mut Draft,
-    id: ScheduleId,
-    both: &[NewOverride; 2],
-) -> Result<CommandOutput, Rejection> {
-    check::format(draft, MOVING_IN)?;
-    for new in both {
-        create(draft, id, new)?;
-    }
-    Ok(CommandOutput::Changed)
 }

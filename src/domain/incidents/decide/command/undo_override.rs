@@ -1,14 +1,17 @@
 //! Undoes a user's change of an override. See `docs/incidents.md` for the rules.
 
-use super::undo::cannot_undo;
+use super::undo::{self, cannot_undo};
 use super::{check, overrides};
 use crate::action::{ActionKind, LastAction, OverrideChange, UndoResult};
 use crate::command::{CommandOutput, Rejection};
+use crate::format::{DAILY_LIFE, MOVING_IN};
 use crate::id::{OverrideId, ScheduleId, UserId};
 use crate::incidents::decide::draft::{Draft, Savepoint};
 use crate::incidents::fact::Fact;
 use crate::schedule::changes::NewOverride;
 use crate::schedule::{Override, Schedule, Span};
+
+const CHANGED: &str = "the override was changed or removed since";
 
 /// Creates an override, and remembers it for an undo.
 pub(super) fn create(
@@ -20,9 +23,43 @@ pub(super) fn create(
     let before = draft.savepoint();
     let entry = overrides::create(draft, schedule, new)?;
     let id = entry.id.object_id();
-    let cover = OverrideChange { schedule, entry, left: None, under: Vec::new(), over: Vec::new() };
+    let cover = OverrideChange {
+        schedule,
+        entry,
+        left: None,
+        under: Vec::new(),
+        over: Vec::new(),
+        others: Vec::new(),
+    };
     record(draft, &before, by, ActionKind::CreateOverride, cover);
     Ok(CommandOutput::Object(id))
+}
+
+/// Creates all overrides of a swap, and remembers them for an undo.
+pub(super) fn swap(
+    draft: &mut Draft,
+    by: Option<UserId>,
+    schedule: ScheduleId,
+    all: &[NewOverride],
+) -> Result<CommandOutput, Rejection> {
+    check::format(draft, MOVING_IN)?;
+    let create = |draft: &mut Draft| -> Result<Vec<Override>, Rejection> {
+        all.iter().map(|new| overrides::create(draft, schedule, new)).collect()
+    };
+    if draft.state.format < DAILY_LIFE {
+        // So that an undo is refused, and does not revert the action before.
+        return undo::act(draft, by, ActionKind::Change, Vec::new(), |draft| {
+            create(draft).map(|_| CommandOutput::Changed)
+        });
+    }
+    let before = draft.savepoint();
+    if let Some((entry, others)) = create(draft)?.split_first() {
+        let (entry, others) = (entry.clone(), others.to_vec());
+        let cover =
+            OverrideChange { schedule, entry, left: None, under: Vec::new(), over: Vec::new(), others };
+        record(draft, &before, by, ActionKind::Swap, cover);
+    }
+    Ok(CommandOutput::Changed)
 }
 
 /// Deletes an override, and remembers it for an undo.
@@ -42,7 +79,7 @@ pub(super) fn delete(
         let ids = |some: &[Override]| overlapping(some, taken, id).map(|it| it.id).collect::<Vec<_>>();
         let (under, over) = (ids(&all[..place]), ids(&all[place..]));
         let left = draft.state.schedules.get(&schedule).and_then(|known| find(known, id)).cloned();
-        let cover = OverrideChange { schedule, entry, left, under, over };
+        let cover = OverrideChange { schedule, entry, left, under, over, others: Vec::new() };
         record(draft, &before, by, ActionKind::DeleteOverride, cover);
     }
     Ok(CommandOutput::Changed)
@@ -77,23 +114,17 @@ pub(super) fn undo(
 ) -> Result<CommandOutput, Rejection> {
     let schedule = draft.state.schedules.get(&cover.schedule).cloned();
     let schedule = schedule.ok_or_else(|| nothing_undone("the schedule was removed"))?;
-    let made = action.what == ActionKind::CreateOverride;
-    let known = find(&schedule, cover.entry.id);
-    if known != (if made { Some(&cover.entry) } else { cover.left.as_ref() }) {
-        return Err(nothing_undone("the override was changed or removed since"));
-    }
-    if cover.entry.end <= draft.now {
-        return Err(nothing_undone(if made {
-            "the override has ended by now, and the past cannot be changed"
-        } else {
-            "the override would have ended by now"
-        }));
-    }
-    let entry = if made {
-        overrides::delete(draft, cover.schedule, cover.entry.id)?;
-        cover.entry.clone()
-    } else {
+    let entry = if action.what == ActionKind::DeleteOverride {
+        if find(&schedule, cover.entry.id) != cover.left.as_ref() {
+            return Err(nothing_undone(CHANGED));
+        }
+        if cover.entry.end <= draft.now {
+            return Err(nothing_undone("the override would have ended by now"));
+        }
         restore(draft, &schedule, cover)?
+    } else {
+        delete_created(draft, &schedule, cover)?;
+        cover.entry.clone()
     };
     draft.emit(Fact::ActionUndone { by: action.by, at: draft.now });
     let (restored, left, entry) = (Vec::new(), Vec::new(), Some((cover.schedule, entry)));
@@ -106,13 +137,27 @@ pub(super) fn undo(
     })))
 }
 
+fn delete_created(draft: &mut Draft, schedule: &Schedule, cover: &OverrideChange) -> Result<(), Rejection> {
+    let created = || std::iter::once(&cover.entry).chain(&cover.others);
+    if created().any(|entry| find(schedule, entry.id) != Some(entry)) {
+        return Err(nothing_undone(CHANGED));
+    }
+    let now = draft.now;
+    if created().all(|entry| entry.end <= now) {
+        return Err(nothing_undone("the override has ended by now, and the past cannot be changed"));
+    }
+    created()
+        .filter(|entry| entry.end > now)
+        .try_for_each(|entry| overrides::delete(draft, schedule.id, entry.id))
+}
+
 fn nothing_undone(why: &str) -> Rejection {
     cannot_undo(format!("nothing was undone: {why}"))
 }
 
 /// Restores a deleted override for the time that remains, in its earlier order among overlapping ones.
 fn restore(draft: &mut Draft, schedule: &Schedule, cover: &OverrideChange) -> Result<Override, Rejection> {
-    let OverrideChange { schedule: id, entry, left, under, over } = cover;
+    let OverrideChange { schedule: id, entry, left, under, over, others: _ } = cover;
     let start = entry.start.max(draft.now.whole_second());
     let still = Span { start, end: entry.end };
     let mut rivals = overlapping(&schedule.overrides, still, entry.id);
