@@ -23,7 +23,7 @@ pub(crate) fn reason_text(
         PageReason::Level { level, round, reason, found } => {
             let again = timeline_text::round_text(*round);
             let why = timeline_text::escalation_reason(*reason, *level, "somebody");
-            let on_call = LevelOnCall { found: found.clone(), gaps: Vec::new() };
+            let on_call = LevelOnCall { found: found.clone(), ..LevelOnCall::default() };
             let by = timeline_text::on_call_text(view, &on_call);
             let by = if found.is_empty() { "; the level names the user".to_owned() } else { by };
             ("paged", format!("paged by level {level}{again}, because {why}{by}"))
@@ -74,6 +74,9 @@ pub(crate) fn reason_text(
                 format!("not on call when level {level} was paged; by schedule {schedule} {who} was")
             };
             ("passed_over", text)
+        }
+        PageReason::Away { level } => {
+            ("passed_over", format!("away when level {level} was paged, while somebody else was there"))
         }
         PageReason::NotTheirTurn { level } => {
             ("passed_over", format!("it was somebody else's turn when level {level} was paged"))

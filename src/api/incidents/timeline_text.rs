@@ -202,7 +202,8 @@ pub(crate) fn on_call_text(view: &View<'_>, on_call: &LevelOnCall) -> String {
     });
     let gaps = on_call.gaps.iter();
     let gaps = gaps.map(|id| format!("; nobody is on call by schedule {}", view.name(*id)));
-    found.chain(gaps).collect()
+    let away = on_call.away.iter().map(|id| format!("; {} is away, and left out", view.name(*id)));
+    found.chain(gaps).chain(away).collect()
 }
 
 /// `1 message`, `3 messages`.

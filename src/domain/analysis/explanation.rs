@@ -134,6 +134,11 @@ pub enum PageReason {
         /// From 1.
         level: u8,
     },
+    /// When a level was paged, the user was away, and somebody else of the policy was there.
+    Away {
+        /// From 1.
+        level: u8,
+    },
     /// The escalation did not get to the level.
     NotYet {
         /// From 1.

@@ -81,6 +81,7 @@ fn reason_not_paged(
 ) -> Option<(Option<Timestamp>, PageReason)> {
     let others_turn = rule.strategy == Strategy::RoundRobin;
     let because = match target {
+        _ if entered.on_call.away.contains(&user) => PageReason::Away { level },
         Target::Schedule(schedule) => {
             let found = entered.on_call.found.iter().find(|found| found.schedule == *schedule);
             match found {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
+use super::decide::is_left_out;
 use super::state::State;
 use crate::id::{PolicyId, ScheduleId, UserId};
 use crate::policy::Target;
@@ -62,7 +63,9 @@ pub fn iter_on_call<'a>(
     let levels =
         policies.flat_map(|policy| (1u32..).zip(&policy.rules).map(|(level, rule)| (policy.id, level, rule)));
     let mut seen: BTreeSet<(PolicyId, u32, UserId)> = BTreeSet::new();
-    let all = users.is_empty() && schedules.is_empty() && !wanted.first_only;
+    // Over a range, users are listed who are away for a part of it.
+    let leaves_out = wanted.range.is_empty() && !state.absences.is_empty();
+    let all = users.is_empty() && schedules.is_empty() && !wanted.first_only && !leaves_out;
     levels.flat_map(move |(policy, level, rule)| {
         let mut here: Vec<OnCallEntry> = Vec::new();
         let left = skip.get();
@@ -92,6 +95,9 @@ pub fn iter_on_call<'a>(
             }
         }
         here.retain(|it| users.is_empty() || users.contains(&it.user));
+        if let Some(policy) = state.policies.get(&policy).filter(|_| leaves_out) {
+            here.retain(|it| !is_left_out(state, policy, it.user, wanted.range.start));
+        }
         here.sort_by_key(|it| it.shift.map(|(_, span)| span.start));
         here.retain(|it| !wanted.first_only || seen.insert((it.policy, it.level, it.user)));
         let left = skip.get().min(here.len());

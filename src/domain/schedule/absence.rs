@@ -48,6 +48,15 @@ impl Absences {
         (false, Span { start, end: spans.get(next).map_or(Timestamp::MAX, |span| span.start) })
     }
 
+    pub fn is_absent(&self, user: UserId, at: Timestamp) -> bool {
+        self.around(user, at).0
+    }
+
+    /// Whether nobody is ever absent.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Whether one is an unchanged clone of the other.
     pub fn ptr_eq(&self, other: &Self) -> bool {
         self.0.ptr_eq(&other.0)

@@ -171,12 +171,15 @@ pub struct LevelOnCall {
     /// The level's schedules with nobody on call.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<ScheduleId>,
+    /// Users who were left out, because they were away and somebody else was there. From format 6 on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub away: Vec<UserId>,
 }
 
 impl LevelOnCall {
-    /// Whether the level had no schedules.
+    /// Whether the level had no schedules, and left nobody out.
     pub fn is_empty(&self) -> bool {
-        self.found.is_empty() && self.gaps.is_empty()
+        self.found.is_empty() && self.gaps.is_empty() && self.away.is_empty()
     }
 }
 

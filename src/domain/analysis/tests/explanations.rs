@@ -44,6 +44,7 @@ fn tell(world: &World, person: &UserExplanation) -> String {
                 let instead = instead.map_or("nobody", |user| world.name(user));
                 format!("level {level} had {instead}{}", if *absent { " instead" } else { "" })
             }
+            PageReason::Away { level } => format!("away at level {level}"),
             PageReason::NotTheirTurn { level } => format!("level {level} had another turn"),
             PageReason::NotYet { level, stopped, .. } => {
                 let stopped = match stopped {

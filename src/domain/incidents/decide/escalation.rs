@@ -5,8 +5,8 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 
 use super::draft::Draft;
-use super::level::{self, LevelUsers};
-use super::page;
+use super::level::{self, Away, LevelUsers};
+use super::{away, page};
 use crate::id::{IncidentNumber, UserId};
 use crate::incident::{
     Agent, EscalateReason, Incident, LogEntryKind, NotifyOutcome, Status, UnreachedReason,
@@ -29,10 +29,18 @@ pub(super) fn enter_level(
     by: Agent,
 ) {
     let (mut level, mut round, mut reason, mut by) = (level, round, reason, by);
+    let mut has_gone_back = false;
     while let Some(incident) = draft.open_incident(number).cloned() {
         let policy = draft.state.policies.get(&incident.policy).cloned();
         let rule = policy.as_ref().and_then(|policy| policy.rules.get(usize::from(level).checked_sub(1)?));
         let Some(rule) = rule else {
+            let repeated = policy.as_ref().filter(|_| !has_gone_back);
+            if let Some(earlier) =
+                repeated.and_then(|it| away::level_to_repeat(&draft.state, &incident, it, draft.now))
+            {
+                (level, has_gone_back) = (earlier, true);
+                continue;
+            }
             // If no level of this round was waited for, the next round would end the same way at once.
             let hopeless = reason == EscalateReason::NobodyReached && !incident.escalation.waited;
             if hopeless || policy.is_none_or(|policy| round >= policy.num_loops) {
@@ -41,7 +49,11 @@ pub(super) fn enter_level(
             (level, round) = (1, round + 1);
             continue;
         };
-        let LevelUsers { users, on_call, next_target: next } = level::resolve(&draft.state, rule, draft.now);
+        let away = policy
+            .as_ref()
+            .map_or(Away::Paged, |it| away::in_escalation(&draft.state, &incident, it, draft.now));
+        let LevelUsers { users, on_call, next_target: next } =
+            level::resolve(&draft.state, rule, away, draft.now);
         if let Some(next) = next {
             draft.emit(Fact::RoundRobinAdvanced { rule: rule.id, next });
         }
@@ -187,7 +199,7 @@ fn is_reached(incident: &Incident) -> bool {
     incident.escalation.reached && lost.is_empty()
 }
 
-fn begins_anew(reason: EscalateReason) -> bool {
+pub(super) fn begins_anew(reason: EscalateReason) -> bool {
     !matches!(reason, EscalateReason::Timeout | EscalateReason::NobodyReached)
 }
 
@@ -197,14 +209,27 @@ fn untried_fallback_user(state: &State, incident: &Incident, now: Timestamp) -> 
     let user = state.last_resort()?;
     state.users.get(&user)?;
     let policy = state.policies.get(&incident.policy);
-    let tried = policy.is_some_and(|policy| level::pages_user(state, policy, user, now));
+    let tried = policy.is_some_and(|it| {
+        level::pages_user(state, it, user, away::in_escalation(state, incident, it, now), now)
+    });
     let unsure = incident.escalation.unsure.iter().any(|known| known.user == user && !known.again);
     (!tried || unsure).then_some(user)
 }
 
-/// Users on call on the first level: they are asked when a policy is asked to help.
+/// Users on call on the first level whose users are not all away: they are asked when a policy is asked to help.
 pub(super) fn first_level_users(state: &State, policy: &EscalationPolicy, now: Timestamp) -> Vec<UserId> {
-    policy.rules.first().map_or_else(Vec::new, |rule| level::resolve(state, rule, now).users)
+    let away = Away::in_levels(state, &policy.rules, &[], now);
+    let mut levels = policy.rules.iter().map(|rule| level::resolve(state, rule, away, now));
+    levels
+        .find(|it| !it.users.is_empty() || it.on_call.away.is_empty())
+        .map(|it| it.users)
+        .unwrap_or_default()
+}
+
+/// Whether the levels of a policy that name this user would leave them out, because they are away.
+pub fn is_left_out(state: &State, policy: &EscalationPolicy, user: UserId, now: Timestamp) -> bool {
+    state.absences.is_absent(user, now)
+        && !level::pages_user(state, policy, user, Away::in_levels(state, &policy.rules, &[], now), now)
 }
 
 /// Why paging these users would reach nobody; `None` if it may reach somebody.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use pd_base::time::Timestamp;
 
 use super::escalation::unreachable_reason;
+use crate::format::DAILY_LIFE;
 use crate::id::UserId;
 use crate::incidents::state::State;
 use crate::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
@@ -20,51 +21,84 @@ pub(super) struct LevelUsers {
     pub(super) next_target: Option<u32>,
 }
 
+/// What a level does about users who are away.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Away {
+    LeftOut,
+    Paged,
+}
+
+impl Away {
+    /// They are left out while these levels have somebody else who can be paged, and who is not among `unreached`.
+    pub(super) fn in_levels(
+        state: &State,
+        rules: &[EscalationRule],
+        unreached: &[UserId],
+        now: Timestamp,
+    ) -> Self {
+        if state.absences.is_empty() || state.format < DAILY_LIFE {
+            return Self::Paged;
+        }
+        let mut present =
+            rules.iter().flat_map(|rule| resolve_targets(state, &rule.targets, Self::LeftOut, now).users);
+        let is_there = |user| !unreached.contains(&user) && super::page::is_reachable(state, user);
+        if present.any(is_there) { Self::LeftOut } else { Self::Paged }
+    }
+}
+
 /// Users that a level pages at `now`. In a round robin: those of the next target that can be reached; all of them if
 /// none can, so that the reason can be recorded.
-pub(super) fn resolve(state: &State, rule: &EscalationRule, now: Timestamp) -> LevelUsers {
+pub(super) fn resolve(state: &State, rule: &EscalationRule, away: Away, now: Timestamp) -> LevelUsers {
     if rule.strategy == Strategy::RoundRobin {
         let len = rule.targets.len().max(1);
         let first = state.round_robin.get(&rule.id).map_or(0, |next| *next as usize) % len;
         for step in 0..rule.targets.len() {
             let index = (first + step) % len;
-            let level = resolve_targets(state, std::slice::from_ref(&rule.targets[index]), now);
+            let level = resolve_targets(state, std::slice::from_ref(&rule.targets[index]), away, now);
             if unreachable_reason(state, &level.users).is_none() {
                 let next = u32::try_from((index + 1) % len).unwrap_or(0);
                 return LevelUsers { next_target: Some(next), ..level };
             }
         }
     }
-    resolve_targets(state, &rule.targets, now)
+    resolve_targets(state, &rule.targets, away, now)
 }
 
 /// Whether any level of the policy pages this user at `now`.
-pub(super) fn pages_user(state: &State, policy: &EscalationPolicy, user: UserId, now: Timestamp) -> bool {
-    policy.rules.iter().any(|rule| resolve_targets(state, &rule.targets, now).users.contains(&user))
+pub(super) fn pages_user(
+    state: &State,
+    policy: &EscalationPolicy,
+    user: UserId,
+    away: Away,
+    now: Timestamp,
+) -> bool {
+    policy.rules.iter().any(|rule| resolve_targets(state, &rule.targets, away, now).users.contains(&user))
 }
 
 /// Users on call for a level at `now`. In a round robin that is everybody, whoever is next: responders keep their
 /// incidents while they are on call.
 pub(super) fn on_call(state: &State, rule: &EscalationRule, now: Timestamp) -> Vec<UserId> {
-    resolve_targets(state, &rule.targets, now).users
+    let away = Away::in_levels(state, std::slice::from_ref(rule), &[], now);
+    resolve_targets(state, &rule.targets, away, now).users
 }
 
 /// When other users may be on call for a level, after `now`; `None`: never.
 pub(super) fn next_change(state: &State, rule: &EscalationRule, now: Timestamp) -> Option<Timestamp> {
     let change = |target: &Target| match target {
-        Target::User(_) => None,
+        Target::User(user) => Some(state.absences.around(*user, now).1.end)
+            .filter(|end| *end < Timestamp::MAX && state.format >= DAILY_LIFE),
         Target::Schedule(id) => state.resolve_schedule(state.schedules.get(id)?).next_change(now),
     };
     rule.targets.iter().filter_map(change).min()
 }
 
 /// Users of the targets, without duplicates, in the order of the targets.
-fn resolve_targets(state: &State, targets: &[Target], now: Timestamp) -> LevelUsers {
-    let mut seen = BTreeSet::new();
+fn resolve_targets(state: &State, targets: &[Target], away: Away, now: Timestamp) -> LevelUsers {
+    let (mut seen, mut left_out) = (BTreeSet::new(), BTreeSet::new());
     let mut level = LevelUsers::default();
     for target in targets {
         let user = match target {
-            Target::User(user) => Some(*user),
+            Target::User(user) => Some((*user, state.absences.is_absent(*user, now))),
             Target::Schedule(id) => {
                 let on_call = state
                     .schedules
@@ -74,11 +108,17 @@ fn resolve_targets(state: &State, targets: &[Target], now: Timestamp) -> LevelUs
                     Some(on_call) => level.on_call.found.push(ScheduleOnCall { schedule: *id, on_call }),
                     None => level.on_call.gaps.push(*id),
                 }
-                on_call.map(|on_call| on_call.user)
+                on_call.map(|on_call| (on_call.user, on_call.although_absent))
             }
         };
-        let known = user.filter(|user| state.users.contains_key(user));
-        level.users.extend(known.filter(|user| seen.insert(*user)));
+        match user.filter(|(user, _)| state.users.contains_key(user)) {
+            Some((user, true)) if away == Away::LeftOut => left_out.extend([user]),
+            Some((user, _)) if seen.insert(user) => level.users.push(user),
+            Some(_) | None => {}
+        }
     }
+    // An override counts even if its user is away.
+    level.on_call.away = left_out.difference(&seen).copied().collect();
+    level.on_call.found.retain(|found| seen.contains(&found.on_call.user));
     level
 }

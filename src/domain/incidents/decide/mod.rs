@@ -1,6 +1,7 @@
 //! Decides what follows from a batch of inputs and from due timers.
 
 mod acknowledgement;
+mod away;
 mod change_event;
 mod command;
 mod contact_method;
@@ -42,6 +43,7 @@ use crate::schedule::changes::ScheduleChange;
 use draft::Draft;
 
 pub use command::keeps_administrator;
+pub use escalation::is_left_out;
 pub use event_dry_run::{EventDryRun, dry_run_event};
 pub use page::page_steps;
 pub use rules::{RuleResult, RuleStep, try_rule};
