@@ -139,6 +139,7 @@ impl Installation {
         for (n, away) in users.iter().enumerate().step_by(10) {
             let start = START.plus(DAY * u32::try_from(n % 30).unwrap());
             self.submit(Operation::CreateCalendar(Box::new(CalendarChange {
+                url: None,
                 name: Some("leave".into()),
                 users: Some(vec![*away]),
                 absences: Some(vec![Span { start, end: start.plus(7 * DAY) }]),

@@ -69,6 +69,8 @@ pub struct Deps {
     pub mail_relays: Arc<dyn MailRelays>,
     pub previews: Arc<dyn MessagePreviews>,
     pub answers: Intake,
+    /// Reads calendars.
+    pub downloads: pd_channels::receivers::Downloads,
     /// Providers that pass on what people answered.
     pub callbacks: Vec<Arc<dyn Callbacks>>,
     /// The metrics in Prometheus' text format.

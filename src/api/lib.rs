@@ -35,6 +35,7 @@ use http::HeaderValue;
 
 use self::deps::Deps;
 use self::routes::Routes;
+pub use crate::calendars::by_url::read_calendars;
 use crate::calendars::feeds;
 use crate::configuration::{audit, tokens};
 use crate::incidents::{explanation, incident_page, message_preview, undo};
@@ -139,6 +140,7 @@ fn routes_with_token() -> Routes {
         tokens::routes(),
         undo::routes(),
         users::routes(),
+        on_call::absences::routes(),
         on_call::preferences::routes(),
         webhooks::routes(),
     ];

@@ -94,6 +94,36 @@ impl WallClock {
         self.parse(typed, Direction::Ahead(start))
     }
 
+    /// `dec 28..jan 3`, or one day. A last day without a time of day counts whole.
+    pub(super) fn parse_days(&self, typed: &str) -> anyhow::Result<(Timestamp, Timestamp)> {
+        let both =
+            ["...", "..", "…", "–", " - ", " to ", " until "].iter().find_map(|it| typed.split_once(it));
+        let (first, last) = both.map_or((typed, typed), |(first, last)| (first.trim(), last.trim()));
+        let zone = Zone::from(self.zone.clone());
+        let midnight = |at: Timestamp| zone.instant(zone.civil(at).date().into());
+        let just_before = |at: Timestamp| Direction::Ahead(at.minus(Duration::from_millis(1)));
+        let mut start =
+            self.parse(if first.is_empty() { "now" } else { first }, just_before(midnight(self.now)))?;
+        if start.since(self.now) > Duration::from_hours(330 * 24) {
+            // A day of the last weeks means that the time has begun already.
+            start = self.parse(first, Direction::Near)?;
+        }
+        let end = self.parse(last, just_before(midnight(start)))?;
+        let has_time = end != midnight(end) || last.contains(':') || last.to_lowercase().contains("midnight");
+        let end = match zone.civil(end).date().tomorrow() {
+            Ok(next) if !has_time => zone.instant(next.into()),
+            _ if end <= start && both.is_some() => self.parse_end(last, start)?,
+            _ => end,
+        };
+        if end <= start {
+            let hint = "give a day, or a start and an end: 'dec 28..jan 3', 'friday 14:00..18:00'";
+            return Err(
+                CliError::usage(format!("`{}` has no end after its start", escape(typed)), hint).into()
+            );
+        }
+        Ok((start, end))
+    }
+
     pub(super) fn parse(&self, typed: &str, toward: Direction) -> anyhow::Result<Timestamp> {
         let read = read::read(typed, self.now, &self.zone, toward);
         read.map_err(|unclear| CliError::usage(unclear.message, unclear.hint).into())

@@ -32,6 +32,7 @@ use super::incidents::state::StoredObject;
 use super::maintenance::WindowChange;
 use super::policy::{Strategy, Target};
 use super::rule::{Rule, RuleScope};
+use super::schedule::Span;
 use super::schedule::changes::{CalendarChange, NewFeed, NewOverride, ScheduleChange};
 use super::sealed::{Sealed, SealedKey};
 use super::service::{Grouping, IntegrationSetup, RoutingKey, UrgencyRule};
@@ -77,7 +78,7 @@ impl Actor {
 /// An object's own key, sealed with another key of the installation. It still opens the same data.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ResealedKey {
-    /// A user, a subscriber or an integration.
+    /// A user, a subscriber, an integration or a calendar.
     #[serde(rename = "user")]
     pub owner: ObjectId,
     /// If the owner has another one, nothing is changed.
@@ -435,6 +436,23 @@ pub enum Operation {
     SwapTurns {
         schedule: ScheduleId,
         overrides: Vec<NewOverride>,
+    },
+    /// Record that a user is away, and end their overrides for that time.
+    GoAway {
+        user: UserId,
+        span: Span,
+    },
+    /// Take back what is still to come of this time away.
+    ComeBack {
+        user: UserId,
+        span: Span,
+    },
+    /// Record what a calendar's URL holds, or why it cannot be read.
+    RecordCalendar {
+        id: CalendarId,
+        /// The fingerprint of that URL.
+        address: Arc<str>,
+        result: Result<Vec<Span>, Arc<str>>,
     },
     /// Create an override that its user knows of from another system, and is not told of.
     ImportOverride {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::id::{ScheduleId, UserId};
+use super::id::{CalendarId, ScheduleId, UserId};
 use super::schedule::Span;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -10,6 +10,8 @@ use super::schedule::Span;
 pub enum Notice {
     ShiftGained(MovedShift),
     ShiftLost(MovedShift),
+    /// A calendar of the user has not been read for hours.
+    CalendarUnread(CalendarId),
 }
 
 /// The first shift that a change gave to a user, or took from them.

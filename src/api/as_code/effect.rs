@@ -59,20 +59,20 @@ pub(crate) fn effects(before: &State, after: ConfigContext<'_>) -> Effects {
             let gaps = pd_domain::schedule::gaps(&new, range).into_iter();
             gaps.map(|span| Move { span, from: None, to: None }).collect()
         };
-        effects.moves.extend(to_wire(before, after, schedule, &told));
+        effects.moves.extend(to_wire(before, after.state, schedule, &told));
     }
     effects
 }
 
-fn to_wire(
+pub(crate) fn to_wire(
     before: &State,
-    after: ConfigContext<'_>,
+    after: &State,
     schedule: &Schedule,
     moves: &[Move],
 ) -> Vec<ShiftChange> {
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let name = |id: UserId| {
-        let user = after.state.users.get(&id).or_else(|| before.users.get(&id));
+        let user = after.users.get(&id).or_else(|| before.users.get(&id));
         user.map_or_else(|| id.to_string(), |user| user.name.to_string())
     };
     let mut told: Vec<ShiftChange> = moves

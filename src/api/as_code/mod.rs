@@ -36,7 +36,7 @@ use std::fmt::Display;
 
 use object::Section;
 
-pub(crate) use effect::effects;
+pub(crate) use effect::{effects, to_wire as shift_changes};
 pub(crate) use event_rule::replaced_fields;
 pub(crate) use forward::requested_forward;
 pub(crate) use heartbeat::cron_of;

@@ -28,6 +28,15 @@ const ABSENT_LAYERS_MAX: usize = 100;
 pub(crate) struct Group {
     pub(crate) users: Vec<UserId>,
     pub(crate) absences: Vec<Span>,
+    /// Of the first user.
+    pub(crate) zone: Zone,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Reading {
+    Once,
+    /// Users of different zones are separate groups in any case: the file may get whole days later.
+    Regularly,
 }
 
 /// Reads a file: the absences, and a report. Whole days are in `zone`, or without it in each user's own zone; users
@@ -37,6 +46,7 @@ pub(crate) async fn groups(
     text: &str,
     users: &[UserId],
     zone: Option<Zone>,
+    reading: Reading,
 ) -> Result<(Vec<Group>, wire::Import), Error> {
     let home = |id: &UserId| match (&zone, cx.state.users.get(id)) {
         (Some(zone), _) => zone.clone(),
@@ -46,7 +56,7 @@ pub(crate) async fn groups(
     let first = users.first().map_or_else(|| zone.clone().unwrap_or_else(Zone::utc), home);
     let found = ical_read::read(text, &first, cx.deps().clock.now())
         .map_err(|error| Error::invalid(format!("calendar.ical: {error}")))?;
-    let mut groups = vec![Group { users: Vec::new(), absences: found.spans(&first) }];
+    let mut groups = vec![Group { users: Vec::new(), absences: found.spans(&first), zone: first.clone() }];
     // By name of the zone, so that each is computed once.
     let mut zones: BTreeMap<String, usize> = BTreeMap::from([(first.name().to_owned(), 0)]);
     for user in users {
@@ -61,10 +71,11 @@ pub(crate) async fn groups(
             None => {
                 tokio::task::yield_now().await;
                 let absences = found.spans(&theirs);
-                let same = groups.iter().position(|group| group.absences == absences);
+                let same =
+                    groups.iter().position(|group| group.absences == absences && reading == Reading::Once);
                 let place = same.unwrap_or(groups.len());
                 if same.is_none() {
-                    groups.push(Group { users: Vec::new(), absences });
+                    groups.push(Group { users: Vec::new(), absences, zone: theirs.clone() });
                 }
                 zones.insert(theirs.name().to_owned(), place);
                 place
@@ -83,7 +94,7 @@ pub(crate) async fn groups(
 }
 
 /// Keeps as many spans as a calendar holds, earliest first. Returns the start of the first one that is dropped.
-fn keep_earliest(spans: &mut Vec<Span>) -> Option<Timestamp> {
+pub(super) fn keep_earliest(spans: &mut Vec<Span>) -> Option<Timestamp> {
     if spans.len() > ABSENCES_MAX {
         *spans = merge_spans(std::mem::take(spans));
     }

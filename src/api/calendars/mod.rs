@@ -1,5 +1,6 @@
 //! `/calendars`: an addition of `pd`. Holidays and leave, which take users off call.
 
+pub(crate) mod by_url;
 pub(crate) mod feeds;
 pub(crate) mod ical;
 pub(crate) mod ical_import;
@@ -12,6 +13,7 @@ use axum::extract::Path;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::{CommandOutput, Operation};
+use pd_domain::format::DAILY_LIFE;
 use pd_domain::id::{CalendarId, UserId};
 use pd_domain::schedule::changes::CalendarChange;
 use pd_domain::schedule::{Calendar, Span};
@@ -20,7 +22,8 @@ use pd_wire::rest::feed as wire;
 use pd_wire::rest::feed::CalendarUpdate;
 use pd_wire::rest::reference::Reference;
 
-use super::routes::Routes;
+use self::ical_import::Reading;
+use super::routes::{Routes, SelfService};
 use super::view::View;
 use crate::rest::body::LargeBody;
 use crate::rest::context::RequestContext;
@@ -31,14 +34,18 @@ use crate::rest::reply;
 use crate::rest::resource::{Resource, delete, get, list};
 
 pub(super) fn routes() -> Routes {
+    let own = SelfService::CheckedByHandler("of oneself alone");
     Routes::default()
         .get("/calendars", Observe, list::<Calendar>)
         .post("/calendars", Configure, create)
         .computes()
+        .or_self(own)
         .get("/calendars/{id}", Observe, get::<Calendar>)
         .put("/calendars/{id}", Configure, update)
         .computes()
-        .delete("/calendars/{id}", Configure, delete::<Calendar>)
+        .or_self(own)
+        .delete("/calendars/{id}", Configure, remove)
+        .or_self(own)
 }
 
 impl Resource for Calendar {
@@ -54,6 +61,8 @@ impl Resource for Calendar {
             users: self.users.iter().map(|id| view.reference(*id)).collect(),
             absences: self.absences.iter().map(absence).collect(),
             read_at: self.read_at.to_iso(),
+            host: self.url().and_then(|url| by_url::host(view, url)),
+            problem: by_url::problem(self),
             import: None,
         })
     }
@@ -74,8 +83,9 @@ async fn update(
     Path(id): Path<String>,
     LargeBody(One(update), _place): LargeBody<One<CalendarUpdate>>,
 ) -> Reply {
+    cx.require_permission_for(cx.object::<Calendar>(&id).ok().and_then(|it| only_user(&it.users)))?;
     let old = cx.object::<Calendar>(&id)?;
-    let named = update.users.is_some() && update.ical.is_some();
+    let named = update.users.is_some() && (update.ical.is_some() || update.url.is_some());
     let CalendarChanges { first, mut others, import } = change(&cx, Some(&old), update).await?;
     let name = first.name.clone().unwrap_or_else(|| old.name.clone());
     // The calendars of the last import for the same users.
@@ -89,6 +99,15 @@ async fn update(
     cx.submit(Operation::UpdateCalendar { id: old.id, change: Box::new(first) }, Some(&id)).await?;
     let others = set_other_calendars(&mut cx, others, known).await?;
     reply::one(calendar_with_import(&cx, &id, import, &others)?)
+}
+
+async fn remove(cx: RequestContext, Path(id): Path<String>) -> Reply {
+    cx.require_permission_for(cx.object::<Calendar>(&id).ok().and_then(|it| only_user(&it.users)))?;
+    delete::<Calendar>(cx, Path(id)).await
+}
+
+fn only_user(users: &[UserId]) -> Option<UserId> {
+    users.first().copied().filter(|_| users.len() == 1)
 }
 
 /// Creates the calendars of users whose days begin at other times than those of the first. `known` calendars are
@@ -128,25 +147,43 @@ async fn change(
     old: Option<&Calendar>,
     update: CalendarUpdate,
 ) -> Result<CalendarChanges, Error> {
-    let CalendarUpdate { name, users, absences, ical, time_zone } = update;
+    let CalendarUpdate { name, users, absences, ical, url, time_zone } = update;
     let zone = time_zone.map(|name| fields::time_zone("calendar.time_zone", &name)).transpose()?;
     let zone = zone.map(|name| Zone::named_or_utc(&name));
     let users: Option<Vec<UserId>> = users.map(|users| ids_of("calendar.users", users.iter())).transpose()?;
     let name: Option<Arc<str>> = name.map(Into::into);
-    let one = |users, absences| CalendarChange { name: name.clone(), users, absences };
+    let whose = users.as_deref().or(old.map(|old| &*old.users)).unwrap_or_default();
+    cx.require_permission_for(only_user(whose))?;
+    let url = url.as_deref().map(by_url::parse).transpose()?;
+    let (ical, reading) = match &url {
+        Some(_) if ical.is_some() || absences.is_some() => {
+            return Err(Error::invalid("calendar: give `url` without `absences` and `ical`"));
+        }
+        Some(url) => {
+            cx.require_format(DAILY_LIFE)?;
+            let text = by_url::download(cx.deps(), url).await;
+            (
+                Some(text.map_err(|why| Error::invalid(format!("calendar.url: cannot read it: {why}")))?),
+                Reading::Regularly,
+            )
+        }
+        None => (ical, Reading::Once),
+    };
+    let one = |users, absences| CalendarChange { name: name.clone(), users, absences, url: None };
     let first = match (absences, ical) {
         (Some(_), Some(_)) => {
             return Err(Error::invalid("calendar: give either `absences` or `ical`, not both"));
         }
         (Some(absences), None) => one(users, Some(spans(zone.unwrap_or_else(Zone::utc), &absences)?)),
         (None, Some(text)) => {
-            let whose = users.as_deref().or(old.map(|old| &*old.users)).unwrap_or_default();
-            let (groups, import) = ical_import::groups(cx, &text, whose, zone).await?;
+            let (groups, import) = ical_import::groups(cx, &text, whose, zone, reading).await?;
             let all_in_one = groups.len() == 1;
-            let mut groups = groups.into_iter().map(|group| {
+            let groups = groups.into_iter().map(|group| {
                 let users = if all_in_one { users.clone() } else { Some(group.users) };
-                one(users, Some(group.absences))
+                let url = url.as_ref().map(|url| by_url::seal(cx.deps(), url, &group.zone)).transpose()?;
+                Ok(CalendarChange { url, ..one(users, Some(group.absences)) })
             });
+            let mut groups = groups.collect::<Result<Vec<_>, Error>>()?.into_iter();
             let first = groups.next().unwrap_or_default();
             return Ok(CalendarChanges { first, others: groups.collect(), import: Some(import) });
         }

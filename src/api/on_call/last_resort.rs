@@ -49,18 +49,10 @@ pub(super) fn only_on_console(view: &View<'_>) -> Option<Finding> {
         }
         false => "",
     };
-    Some(Finding {
-        severity: WARNING.to_owned(),
-        kind: "last_resort_on_console".to_owned(),
-        summary: format!(
-            "the last resort, {}, has only the server's console, which reaches nobody at night: choose another with \
+    let summary = format!(
+        "the last resort, {}, has only the server's console, which reaches nobody at night: choose another with \
              `pd user last-resort USER`{own_incidents}",
-            user.name
-        ),
-        subject: Some(view.reference(user.id)),
-        urgencies: vec!["high".to_owned(), "low".to_owned()],
-        always: true,
-        time_zone: "UTC".to_owned(),
-        ..Finding::default()
-    })
+        user.name
+    );
+    Some(Finding::at_all_times(WARNING, "last_resort_on_console", summary, view.reference(user.id)))
 }

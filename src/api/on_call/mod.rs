@@ -1,11 +1,13 @@
 //! Who is paged: users, teams, schedules and escalation policies, with checks and reports.
 
+pub(crate) mod absences;
 pub(crate) mod addresses;
 pub(crate) mod analysis_text;
 pub(crate) mod check;
 pub(crate) mod contact_card;
 pub(crate) mod contact_checks;
 pub(crate) mod contact_methods;
+pub(crate) mod effect;
 pub(crate) mod last_resort;
 pub(crate) mod notification_rules;
 pub(crate) mod oncalls;

@@ -1,6 +1,7 @@
 //! HTTP requests to servers that users named: which of them may be reached, and what their answers mean.
 
 mod addresses;
+mod download;
 mod resolver;
 mod route;
 #[cfg(test)]
@@ -19,6 +20,7 @@ use reqwest::{Client, RequestBuilder, Response, StatusCode, Url, redirect};
 
 pub use self::addresses::is_public;
 use self::addresses::{AddressPolicy, ForbiddenAddress};
+pub use self::download::Downloads;
 use self::resolver::{Lookup, Resolver};
 use self::route::{LOOKUP_TIMEOUT, NoRoute, Route, Router};
 use super::http_client::causes;

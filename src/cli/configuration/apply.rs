@@ -17,6 +17,7 @@ use crate::incidents::view::count_of;
 use crate::session::Session;
 
 pub(crate) use files::Files;
+pub(crate) use plan::effect as describe_move;
 
 /// Checking and storing a large configuration takes the server some time.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(120);

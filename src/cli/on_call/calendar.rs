@@ -8,8 +8,8 @@ use http::Method;
 use pd_base::encoding;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::Request;
 use pd_client::names::shorten;
+use pd_client::{Request, Timeouts};
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::feed::{Calendar, CalendarUpdate};
 use pd_wire::rest::reference::ReferenceInput;
@@ -19,12 +19,13 @@ use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::incidents::view::{count_of, names};
 use crate::object::{NamePart, Object, Removal, takes};
-use crate::output::{Cell, Column, Tone, column, escape, shrinking};
+use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 use crate::{lookup, time_args};
 
 /// Maximum size of a file in bytes: with what JSON adds, the server's limit.
 const BYTES_MAX: u64 = 15 << 20;
+const IMPORT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
 
 /// Manage calendars of holidays and leave
 ///
@@ -43,10 +44,10 @@ Examples:
   Ann is off call on these days:
   $ pd calendar import leave.ics --name 'leave of ann' --user ann
 
-  Public holidays of several people, read again:
-  $ curl -s https://example.org/holidays.ics | pd calendar import - --name holidays --user ann --user bob";
+  Public holidays of several people, which the server reads again each hour:
+  $ pd calendar import https://example.org/holidays.ics --name holidays --user ann --user bob";
 
-/// Import an iCalendar file
+/// Import an iCalendar file, or follow one by its URL
 ///
 /// Replaces a calendar of the same name. During its events the users are off call, and the next user of each rotation
 /// stands in. All-day events follow each user's own time zone. Recurring events are read for two years ahead. Events
@@ -55,7 +56,7 @@ Examples:
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = IMPORT_EXAMPLES)]
 struct Import {
-    /// iCalendar file; `-` reads standard input
+    /// iCalendar file, or its URL; `-` reads standard input
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// Name of the calendar
@@ -83,11 +84,13 @@ enum Command {
     Delete(Removal),
 }
 
-const COLUMNS: [Column<Calendar>; 4] = [
+const COLUMNS: [Column<Calendar>; 6] = [
     shrinking("NAME", |it, _| Cell::new(&it.name)),
     shrinking("USERS", |it, _| Cell::new(names(&it.users))),
     column("EVENTS", |it, _| Cell::new(it.absences.len().to_string())),
     column("ID", |it, _| Cell::new(&it.head.id)),
+    wide("HOST", |it, _| Cell::optional(&it.host)),
+    wide("PROBLEM", |it, _| Cell::optional(&it.problem).tone(Tone::Bad)),
 ];
 
 const CALENDARS: Object<Calendar> = Object::new(Kind::Calendar, &COLUMNS);
@@ -107,14 +110,16 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 }
 
 async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
-    let content = content(&args.file)?;
+    let url = args.file.to_str().filter(|text| text.contains("://")).map(str::to_owned);
+    let ical = url.is_none().then(|| content(&args.file)).transpose()?;
     let client = session.client().await?;
     let ids = lookup::ids(&client, Kind::User, &args.user).await?;
     let calendar = CalendarUpdate {
         name: Some(args.name.clone()),
         users: Some(ids.into_iter().map(|id| ReferenceInput::new(Kind::User, id)).collect()),
         absences: None,
-        ical: Some(content),
+        ical,
+        url,
         time_zone: args.zone,
     };
     let known = client.all::<Calendar>(&Request::get("/calendars")).await?;
@@ -126,6 +131,8 @@ async fn import(session: &mut Session, args: Import) -> anyhow::Result<Exit> {
     if let Some(exit) = args.dry.report(session, "calendar", &calendar, &what)? {
         return Ok(exit);
     }
+    // The server may take its time for a download.
+    let client = client.with_timeouts(Timeouts { attempt: IMPORT_TIMEOUT, ..client.patience() });
     let made = client.submit::<Calendar>(method, &path, json!(One(calendar))).await?;
     let now = session.now();
     CALENDARS.print(session, &made, |_| describe_import(&made, now))
@@ -138,6 +145,7 @@ fn describe_import(made: &Calendar, now: Timestamp) -> String {
     };
     let import = made.import.clone().unwrap_or_default();
     let mut lines = vec![events(made)];
+    lines.extend(made.host.iter().map(|host| format!("it is read again from {} each hour", escape(host))));
     // Users in other time zones get a calendar of their own, with other times.
     lines.extend(import.others.iter().map(events));
     if let Some(next) = made.absences.iter().find(|it| Timestamp::parse(&it.end).is_some_and(|end| end > now))

@@ -1,7 +1,9 @@
 //! The commands that `pd --help` lists under "On-call".
 
+pub(crate) mod away;
 pub(crate) mod calendar;
 pub(crate) mod check;
+pub(crate) mod effect;
 pub(crate) mod feed;
 pub(crate) mod gantt;
 pub(crate) mod mail_relays;

@@ -11,7 +11,7 @@ mod not_paged;
 pub mod reachability;
 pub mod report;
 pub mod simulation;
-mod spans;
+pub(crate) mod spans;
 
 #[cfg(test)]
 mod tests;

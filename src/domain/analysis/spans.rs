@@ -3,7 +3,7 @@
 use crate::schedule::Span;
 
 /// The parts of `from` that lie in none of `without`. Both must be in order and not touch.
-pub(super) fn minus(from: &[Span], without: &[Span]) -> Vec<Span> {
+pub(crate) fn minus(from: &[Span], without: &[Span]) -> Vec<Span> {
     let mut left = Vec::new();
     let mut next = 0;
     for span in from {

@@ -7,7 +7,7 @@ use pd_base::fields::present;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{FeedScope, Restriction, Span};
+use super::{CalendarUrl, FeedScope, Restriction, Span};
 use crate::id::{LayerId, TeamId, UserId};
 
 /// Maximum number of absences of a calendar, so that it fits into a journal entry.
@@ -85,4 +85,7 @@ pub struct CalendarChange {
     pub users: Option<Vec<UserId>>,
     /// At most [`ABSENCES_MAX`].
     pub absences: Option<Vec<Span>>,
+    /// Where the absences are from. Absences without it end the reading of an earlier one. From format 6 on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub url: Option<CalendarUrl>,
 }

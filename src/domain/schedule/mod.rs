@@ -23,6 +23,7 @@
 
 pub mod absence;
 mod all_absent;
+mod calendar_url;
 pub mod changes;
 mod layer;
 pub mod moves;
@@ -43,6 +44,7 @@ use super::incidents::state::State;
 use super::incidents::table::{Object, Table, object_fields};
 
 pub use all_absent::LayerAbsence;
+pub use calendar_url::{CalendarUrl, ReadFailure};
 pub use resolved_schedule::{
     OnCall, OnCallSource, ResolvedSchedule, Shift, clip, gaps, join_by_user, percentage,
 };
@@ -258,6 +260,26 @@ pub struct Calendar {
     /// When `absences` last changed.
     pub read_at: Timestamp,
     pub created_at: Timestamp,
+    /// `None`: a file, or a list of times. From format 6 on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<CalendarSource>,
+}
+
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CalendarSource {
+    /// Its one user has said when they are away.
+    Away,
+    Url(CalendarUrl),
+}
+
+impl Calendar {
+    pub fn url(&self) -> Option<&CalendarUrl> {
+        match self.source.as_ref()? {
+            CalendarSource::Url(url) => Some(url),
+            CalendarSource::Away => None,
+        }
+    }
 }
 
 impl Object for Calendar {

@@ -87,6 +87,11 @@ impl Server {
                 &self.world,
                 &self.url,
             ),
+            downloads: pd_channels::receivers::Downloads {
+                settings: config.deliver.webhook.clone(),
+                proxy: config.deliver.proxy.clone(),
+                clock: Arc::clone(&self.world.clock),
+            },
             callbacks: self.sources.transports.callbacks.clone(),
             metrics: metrics::renderer(
                 Arc::clone(&self.sources),
@@ -100,6 +105,7 @@ impl Server {
         }
         tokio::spawn(pd_api::stream::Hub::new(deps.clone(), joins).run(self.serving.clone()));
         self.start_polling(&deps);
+        tokio::spawn(self.serving.clone().run_until_cancelled_owned(pd_api::read_calendars(deps.clone())));
         let rest = loading_gate::once_loaded(pd_api::router(deps), self.incidents.status.clone());
         let ids = Arc::clone(&self.world.ids);
         let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);

@@ -55,7 +55,8 @@ pub(crate) async fn reseal_user_keys(
     let others = state.subscribers().map(|(id, subscriber)| (id, &subscriber.endpoint().key));
     let integrations = state.services.values().flat_map(|service| &service.integrations);
     let signed = integrations.filter_map(|it| Some((it.id.object_id(), &it.secret.as_ref()?.key)));
-    let renewed = users.chain(others).chain(signed).filter_map(|(owner, key)| {
+    let calendars = state.calendars.values().filter_map(|it| Some((it.id.object_id(), &it.url()?.key)));
+    let renewed = users.chain(others).chain(signed).chain(calendars).filter_map(|(owner, key)| {
         let after = data_dir.keyring.reseal(key, ids).ok()??;
         Some(ResealedKey { owner, before: key.clone(), after })
     });

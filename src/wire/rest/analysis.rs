@@ -58,6 +58,22 @@ pub struct Finding {
     pub time_zone: String,
 }
 
+impl Finding {
+    /// One that holds always, and for both urgencies.
+    pub fn at_all_times(severity: &str, kind: &str, summary: String, subject: Reference) -> Self {
+        Self {
+            severity: severity.to_owned(),
+            kind: kind.to_owned(),
+            summary,
+            subject: Some(subject),
+            urgencies: vec!["high".to_owned(), "low".to_owned()],
+            always: true,
+            time_zone: "UTC".to_owned(),
+            ..Self::default()
+        }
+    }
+}
+
 /// ISO 8601.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Period {

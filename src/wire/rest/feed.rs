@@ -40,6 +40,12 @@ pub struct Calendar {
     pub users: Vec<Reference>,
     pub absences: Vec<Absence>,
     pub read_at: String,
+    /// The host of the URL from which it is read again each hour.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// Since when and why that fails.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
     /// The result of importing a file; only in the response to that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub import: Option<Import>,
@@ -79,7 +85,7 @@ pub struct Absence {
     pub end: String,
 }
 
-/// At most one of `absences` and `ical` is given.
+/// At most one of `absences`, `ical` and `url` is given.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct CalendarUpdate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -91,6 +97,9 @@ pub struct CalendarUpdate {
     /// The text of an iCalendar file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ical: Option<String>,
+    /// Of an iCalendar file, which is read now and each hour.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
     /// Time zone of whole days and of times without a zone. Default: each user's own for a file, otherwise UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,

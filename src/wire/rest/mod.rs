@@ -38,6 +38,7 @@ pub mod report;
 pub mod responder;
 pub mod schedule;
 pub mod service;
+pub mod shifts;
 pub mod status_update;
 pub mod team;
 pub mod team_channel;

@@ -220,6 +220,14 @@ impl Fixture {
         let (events, archive) = (Arc::new(StoredEvents::default()), Arc::new(MemoryArchive::new()));
         let (process, told) = watch::channel(Arc::new(ready_process()));
         let parts = Deps {
+            downloads: pd_channels::receivers::Downloads {
+                settings: pd_channels::receivers::Settings {
+                    allow: Vec::new(),
+                    timeout: Duration::from_secs(5),
+                },
+                proxy: pd_channels::Proxy::default(),
+                clock: clock.clone(),
+            },
             incidents: incidents.clone(),
             notify: watch::channel(Arc::default()).1,
             state_reader: stage.clone(),

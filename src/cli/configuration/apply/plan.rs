@@ -80,7 +80,7 @@ fn field(field: &Field) -> String {
     }
 }
 
-fn effect(effect: &ShiftChange) -> Vec<String> {
+pub(crate) fn effect(effect: &ShiftChange) -> Vec<String> {
     let zone = TimeZone::get(&effect.time_zone).unwrap_or(TimeZone::UTC);
     let at =
         |iso: &str| Timestamp::parse(iso).map_or_else(|| escape(iso), |at| time_args::short_time(at, &zone));

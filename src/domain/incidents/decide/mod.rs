@@ -34,7 +34,7 @@ use pd_base::time::Timestamp;
 use super::fact::Fact;
 use super::input::Input;
 use super::state::State;
-use crate::command::{CommandOutput, Rejection};
+use crate::command::{Command, CommandOutput, CommandResult, Rejection};
 use crate::desired::Desired;
 use crate::id::ScheduleId;
 use crate::incident::Agent;
@@ -69,6 +69,19 @@ pub fn preview_schedule(
     now: Timestamp,
 ) -> Result<Schedule, Rejection> {
     command::preview(&mut Draft::new(state, now), id, change)
+}
+
+/// The state after a command, without the timers and pages that would follow.
+///
+/// # Errors
+/// The rejection that the command would get.
+pub fn dry_run_command(state: &State, command: &Command) -> Result<State, Rejection> {
+    let mut draft = Draft::new(state, command.accepted_at);
+    command::decide(&mut draft, command);
+    match draft.state.command_results.get(&command.id) {
+        Some(CommandResult::Rejected(rejection)) => Err(rejection.clone()),
+        Some(CommandResult::Done(_)) | None => Ok(draft.state),
+    }
 }
 
 /// The result of a configuration dry run.

@@ -12,8 +12,6 @@ use crate::incidents::state::State;
 use crate::notice::{MovedShift, Notice};
 use crate::schedule::moves::Move;
 
-/// Maximum number of notices for one command, so that its facts fit into one journal entry. The earliest shifts come first.
-const NOTICES_MAX: usize = 300;
 /// Whoever gets a shift that starts sooner may not read a mail in time.
 const SOON: Duration = Duration::from_hours(12);
 
@@ -34,7 +32,7 @@ pub(super) fn tell(draft: &mut Draft, before: &State, by: Option<UserId>) {
         }
     }
     notices.sort();
-    for (start, user, notice) in notices.into_iter().take(NOTICES_MAX) {
+    for (start, user, notice) in notices.into_iter().take(page::NOTICES_MAX) {
         let user = draft.state.users.get(&user).filter(|it| !it.preferences.mutes_shift_notices).cloned();
         let Some(user) = user else { continue };
         let mut methods = page::notice_methods(&user);

@@ -14,6 +14,9 @@ use crate::recipient::Recipient;
 use crate::team_channel::TeamChannel;
 use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency, User};
 
+/// Maximum number of notices for one command, so that its facts fit into one journal entry.
+pub(super) const NOTICES_MAX: usize = 300;
+
 /// Pages the assignees of all incidents that were opened or escalated in this batch and are still triggered.
 pub(super) fn decide(draft: &mut Draft) {
     // A user may have lost the last contact method within the batch. That escalates, which may add pages.
@@ -122,6 +125,13 @@ pub(super) fn tell_user(
 pub(super) fn send_codes(draft: &mut Draft, user: &User, by: impl Fn(&ContactMethod) -> bool) {
     let contacts = user.contact_methods.iter().filter(|method| by(method)).map(page_contact).collect();
     tell(draft, Recipient::User(user.id), contacts, None, Purpose::Ping, Urgency::Low);
+}
+
+/// Sends a notice the usual way.
+pub(super) fn notify(draft: &mut Draft, user: UserId, notice: Notice) {
+    if let Some(user) = draft.state.users.get(&user).cloned() {
+        send_notice(draft, &user, notice, &notice_methods(&user));
+    }
 }
 
 pub(super) fn send_notice(draft: &mut Draft, user: &User, notice: Notice, by: &[ContactMethodId]) {

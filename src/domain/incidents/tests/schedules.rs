@@ -348,6 +348,7 @@ fn what_is_in_use_is_not_deleted() {
     let bob = world.user("bob");
     let calendar = |users: Vec<UserId>| {
         Operation::CreateCalendar(Box::new(CalendarChange {
+            url: None,
             name: Some("leave".into()),
             users: Some(users),
             absences: Some(vec![Span { start: START, end: START.plus(DAY) }]),
@@ -392,6 +393,7 @@ fn a_feed_ends_and_a_calendar_changes() {
     };
     let bob = world.user("bob");
     let new = CalendarChange {
+        url: None,
         name: Some("leave".into()),
         users: Some(vec![ann, bob, ann]),
         absences: Some(vec![span(3, 4), span(1, 2)]),

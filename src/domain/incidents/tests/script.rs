@@ -200,6 +200,7 @@ fn temporary_change(world: &mut World, what: &str, text: &str) {
         world.create(Operation::CreateOverride { schedule: world.schedule_id(words[0]), new });
     } else {
         let change = CalendarChange {
+            url: None,
             name: Some("leave".into()),
             users: Some(vec![world.user(words[0])]),
             absences: Some(vec![Span { start: at(words[1]), end: at(words[2]) }]),

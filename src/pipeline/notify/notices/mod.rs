@@ -26,6 +26,7 @@ impl Writer<'_> {
         Some(match notice {
             Notice::ShiftGained(shift) => self.shift_gained(shift),
             Notice::ShiftLost(shift) => self.shift_lost(shift),
+            Notice::CalendarUnread(id) => self.calendar_unread(id),
         })
     }
 

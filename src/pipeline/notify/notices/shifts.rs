@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use pd_domain::id::ScheduleId;
+use pd_domain::id::{CalendarId, ScheduleId};
 use pd_domain::notice::MovedShift;
-use pd_domain::schedule::{Schedule, Span, join_by_user};
+use pd_domain::schedule::{Calendar, Schedule, Span, join_by_user};
 use pd_domain::user::User;
 
 use super::Writer;
@@ -25,6 +25,17 @@ impl Writer<'_> {
         let instead = instead.and_then(|it| self.state.resolve_schedule(it).on_call(shift.span.start));
         let instead = instead.map_or("nobody".into(), |it| self.name::<User>(it.user));
         self.moved(shift, format!("You are no longer on call for {schedule} {span}: {instead} is"))
+    }
+
+    pub(super) fn calendar_unread(&self, id: CalendarId) -> NoticeText {
+        let failure = self.state.calendars.get(&id).and_then(|it| it.url()?.failure.as_ref());
+        let why = failure.map(|it| format!("Since {}: {}.", self.time(it.since), it.reason));
+        let cure = "Its earlier absences still count, but new ones do not. `pd calendar import URL` gives it another address.";
+        NoticeText {
+            headline: format!("pd cannot read your calendar {}", self.name::<Calendar>(id)),
+            lines: why.into_iter().chain([cure.to_owned()]).collect(),
+            url: None,
+        }
     }
 
     fn moved(&self, shift: MovedShift, headline: String) -> NoticeText {

@@ -149,8 +149,10 @@ fn redact(value: Value) -> Value {
             Value::String("(sealed)".to_owned())
         }
         Value::Object(parts) => {
+            let has_url = parts.contains_key("address") && parts.contains_key("time_zone");
             let part = |(name, value): (String, Value)| {
-                let value = if name == "routing_key" { "(key)".into() } else { redact(value) };
+                let is_key = name == "routing_key" || (name == "key" && has_url);
+                let value = if is_key { "(key)".into() } else { redact(value) };
                 (name, value)
             };
             Value::Object(parts.into_iter().map(part).collect())

@@ -1,17 +1,21 @@
 //! Commands about calendars of absences.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use super::check::{self, Errors, LABEL_MAX};
 use crate::command::{CommandOutput, Rejection};
+use crate::format::DAILY_LIFE;
 use crate::id::CalendarId;
 use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::page;
 use crate::incidents::fact::Fact;
+use crate::notice::Notice;
 use crate::schedule::changes::{ABSENCES_MAX, CalendarChange};
-use crate::schedule::{Calendar, TIME_MAX, TIME_MIN};
+use crate::schedule::{Calendar, CalendarSource, Span, TIME_MAX, TIME_MIN};
 use crate::user::User;
 
-const CALENDARS_MAX: usize = 2_000;
+pub(super) const CALENDARS_MAX: usize = 2_000;
 const USERS_MAX: usize = 1_000;
 
 pub(super) fn create(draft: &mut Draft, change: &CalendarChange) -> Result<CommandOutput, Rejection> {
@@ -33,6 +37,7 @@ pub(super) fn create(draft: &mut Draft, change: &CalendarChange) -> Result<Comma
         absences: Vec::new(),
         read_at: draft.now,
         created_at: draft.now,
+        source: None,
     };
     draft.emit(Fact::CalendarSet(Box::new(apply_change(draft, bare, change))));
     Ok(CommandOutput::Object(object))
@@ -58,8 +63,40 @@ pub(super) fn delete(draft: &mut Draft, id: CalendarId) -> Result<CommandOutput,
     Ok(CommandOutput::Changed)
 }
 
+/// `address` is the fingerprint of the URL that was read: the calendar may have another one by now.
+pub(super) fn record_reading(
+    draft: &mut Draft,
+    id: CalendarId,
+    address: &str,
+    result: &Result<Vec<Span>, Arc<str>>,
+) -> Result<CommandOutput, Rejection> {
+    let old = check::find::<Calendar>(draft, id)?;
+    let new = old
+        .url()
+        .filter(|url| *url.address.fingerprint == *address)
+        .and_then(|_| old.after_reading(result, draft.now));
+    let Some(new) = new else { return Ok(CommandOutput::Unchanged) };
+    check_change(
+        draft,
+        &CalendarChange { absences: Some(new.absences.clone()), ..CalendarChange::default() },
+    )?;
+    let is_told = |it: &Calendar| it.url().and_then(|url| url.failure.as_ref()).is_some_and(|it| it.is_told);
+    if is_told(&new) && !is_told(&old) {
+        for user in new.users.iter().take(page::NOTICES_MAX) {
+            page::notify(draft, *user, Notice::CalendarUnread(id));
+        }
+    }
+    draft.emit(Fact::CalendarSet(Box::new(new)));
+    Ok(CommandOutput::Changed)
+}
+
 fn apply_change(draft: &Draft, mut calendar: Calendar, change: &CalendarChange) -> Calendar {
-    let CalendarChange { name, users, absences } = change.clone();
+    let CalendarChange { name, users, absences, url } = change.clone();
+    if absences.is_some()
+        || users.as_ref().is_some_and(|it| *it != calendar.users && calendar.url().is_none())
+    {
+        calendar.source = url.map(CalendarSource::Url);
+    }
     calendar.name = name.unwrap_or(calendar.name);
     if let Some(users) = users {
         let users: BTreeSet<_> = users.into_iter().collect();
@@ -76,7 +113,10 @@ fn apply_change(draft: &Draft, mut calendar: Calendar, change: &CalendarChange) 
     calendar
 }
 
-fn check_change(draft: &Draft, change: &CalendarChange) -> Result<(), Rejection> {
+pub(super) fn check_change(draft: &Draft, change: &CalendarChange) -> Result<(), Rejection> {
+    if change.url.is_some() {
+        check::format(draft, DAILY_LIFE)?;
+    }
     let mut errors = Errors::default();
     if let Some(name) = &change.name {
         errors.required_text("name", name, LABEL_MAX);

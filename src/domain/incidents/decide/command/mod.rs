@@ -4,6 +4,7 @@ mod administrators;
 mod alert_update;
 mod answer;
 mod audit;
+mod away;
 mod bootstrap;
 mod calendar;
 mod check;
@@ -279,6 +280,15 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::ImportOverride { schedule, new } => {
             check::format(draft, format::DAILY_LIFE)?;
             undo_override::create(draft, user, *schedule, new)
+        }
+        Operation::GoAway { user: who, span } => {
+            undo::change_shifts(draft, user, |draft| away::go(draft, *who, *span))
+        }
+        Operation::ComeBack { user: who, span } => {
+            undo::change_shifts(draft, user, |draft| away::come_back(draft, *who, *span))
+        }
+        Operation::RecordCalendar { id, address, result } => {
+            calendar::record_reading(draft, *id, address, result)
         }
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use super::check;
 use crate::command::{CommandOutput, Rejection, ResealedKey};
-use crate::id::{IntegrationId, UserId};
+use crate::id::{CalendarId, IntegrationId, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
+use crate::schedule::{Calendar, CalendarSource, CalendarUrl};
 use crate::service::{Integration, SigningSecret};
 use crate::subscriber::Endpoint;
 use crate::user::User;
@@ -33,6 +34,12 @@ pub(super) fn renew_user_keys(draft: &mut Draft, keys: &[ResealedKey]) -> Result
             .map(|it| it.with_endpoint(Endpoint { key: key.after.clone(), ..it.endpoint().clone() }));
         if let Some(subscriber) = renewed {
             draft.emit(Fact::ObjectSaved(subscriber));
+        }
+        if let Some(old) = draft.state.calendars.get(&CalendarId::from(key.owner))
+            && let Some(url) = old.url().filter(|url| url.key == key.before)
+        {
+            let source = Some(CalendarSource::Url(CalendarUrl { key: key.after.clone(), ..url.clone() }));
+            draft.emit(Fact::CalendarSet(Box::new(Calendar { source, ..(**old).clone() })));
         }
         if let Some((service, old)) = draft.state.integration(IntegrationId::from(key.owner))
             && let Some(secret) = old.secret.clone().filter(|it| it.key == key.before)

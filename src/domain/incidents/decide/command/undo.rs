@@ -38,6 +38,16 @@ pub(super) fn act(
     Ok(done)
 }
 
+/// Executes a change of shifts that cannot be undone. An undo after it is refused, and does not revert the action before.
+pub(super) fn change_shifts(
+    draft: &mut Draft,
+    by: Option<UserId>,
+    execute: impl FnOnce(&mut Draft) -> Result<CommandOutput, Rejection>,
+) -> Result<CommandOutput, Rejection> {
+    check::format(draft, crate::format::DAILY_LIFE)?;
+    act(draft, by, ActionKind::ChangeShifts, Vec::new(), execute)
+}
+
 /// The strongest action among the changes.
 pub(super) fn action_kind(changes: &[IncidentChange]) -> ActionKind {
     let any = |of: fn(&IncidentChange) -> bool| changes.iter().any(of);

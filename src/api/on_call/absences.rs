@@ -1,0 +1,111 @@
+//! `/absences`: who is away when. An addition of `pd`.
+
+use std::time::Duration;
+
+use axum::extract::Path;
+use pd_base::zone::Zone;
+use pd_domain::access::Access::{Configure, Observe};
+use pd_domain::command::Operation;
+use pd_domain::incidents::state::State;
+use pd_domain::schedule::{Span, clip, join_by_user};
+use pd_domain::user::User;
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::feed::Absence;
+use pd_wire::rest::shifts::TimeAway;
+
+use super::schedules::{check_cost, check_length, parse_time};
+use crate::rest::body::Body;
+use crate::rest::context::RequestContext;
+use crate::rest::error::{Error, Reply};
+use crate::rest::reply;
+use crate::routes::{Routes, SelfService};
+
+/// How far ahead absences are listed.
+const AHEAD: Duration = Duration::from_hours(366 * 24);
+
+pub(crate) fn routes() -> Routes {
+    let own = SelfService::OwnPath("one's own");
+    Routes::default()
+        .get("/absences", Observe, list)
+        .computes()
+        .post("/users/{id}/absences", Configure, go_away)
+        .computes()
+        .or_self(own)
+        .delete("/users/{id}/absences", Configure, come_back)
+        .computes()
+        .or_self(own)
+}
+
+/// Those that have not ended, the earliest first.
+async fn list(cx: RequestContext) -> Reply {
+    let (view, now) = (cx.view()?, cx.deps().clock.now());
+    let all = cx
+        .state
+        .users
+        .values()
+        .flat_map(|user| cx.state.absences.of(user.id).iter().map(move |span| (*span, user)));
+    let mut all: Vec<_> = all.filter(|(span, _)| span.end > now && span.start < now.plus(AHEAD)).collect();
+    all.sort_by_key(|(span, _)| *span);
+    let (found, page) = cx.query.page()?.take_page(all);
+    let shown = found.into_iter().map(|(span, user)| {
+        let zone = Zone::named_or_utc(&user.time_zone);
+        TimeAway { user: view.reference(user.id), start: zone.to_iso(span.start), end: zone.to_iso(span.end) }
+    });
+    reply::paged(shown.collect(), page)
+}
+
+async fn go_away(
+    mut cx: RequestContext,
+    Path(id): Path<String>,
+    Body(One(new)): Body<One<Absence>>,
+) -> Reply {
+    let user = cx.object::<User>(&id)?;
+    let zone = Zone::named_or_utc(&user.time_zone);
+    let span = Span {
+        start: parse_time(&zone, "absence.start", &new.start)?,
+        end: parse_time(&zone, "absence.end", &new.end)?,
+    };
+    check_length(span)?;
+    for schedule in cx.state.schedules.referrers(user.id) {
+        check_cost(schedule.cost(span))?;
+    }
+    let (mut effect, after) = cx.change_shifts(Operation::GoAway { user: user.id, span }).await?;
+    let rest = clip(span, Span { start: cx.deps().clock.now(), ..Span::ALWAYS });
+    effect.warnings.extend(rest.into_iter().flat_map(|span| remaining_shifts(&after, &user, span)));
+    reply::one(effect)
+}
+
+/// Takes back the time from `since` to `until`; without them, all of it.
+async fn come_back(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
+    let user = cx.object::<User>(&id)?;
+    let (start, end) = (cx.query.time("since")?, cx.query.time("until")?);
+    let span = Span {
+        start: start.unwrap_or(cx.deps().clock.now()),
+        end: end.unwrap_or(pd_domain::schedule::TIME_MAX),
+    };
+    if span.is_empty() {
+        return Err(Error::invalid("until: it is not after `since`"));
+    }
+    let (mut effect, after) = cx.change_shifts(Operation::ComeBack { user: user.id, span }).await?;
+    let is_in_span = |it: &Span| clip(*it, span).is_some();
+    for calendar in after.calendars.referrers(user.id).filter(|it| it.absences.iter().any(is_in_span)) {
+        effect.warnings.push(format!("{} is still away by the calendar {}", user.name, calendar.name));
+    }
+    reply::one(effect)
+}
+
+/// For each schedule, the first shift that stays with a user who is away.
+fn remaining_shifts(state: &State, user: &User, away: Span) -> Vec<String> {
+    let zone = Zone::named_or_utc(&user.time_zone);
+    let warnings = state.schedules.referrers(user.id).filter_map(|schedule| {
+        let shifts = join_by_user(&state.resolve_schedule(schedule).shifts(away));
+        let (span, _) = shifts.into_iter().find(|(_, on_call)| *on_call == user.id)?;
+        Some(format!(
+            "nobody stands in for {} in {} from {}: `pd cover ask` or `pd override create` finds somebody",
+            user.name,
+            schedule.name,
+            zone.format_with_zone(span.start)
+        ))
+    });
+    warnings.collect()
+}

@@ -1,0 +1,53 @@
+//! Tries a command on a copy of the state, and says what it does to shifts.
+
+use pd_base::zone::Zone;
+use pd_domain::command::{Command, Operation};
+use pd_domain::format::DAILY_LIFE;
+use pd_domain::incidents::decide::dry_run_command;
+use pd_domain::incidents::moved_shifts::{long_stretches, moved_shifts};
+use pd_domain::incidents::state::State;
+use pd_wire::rest::shifts::Effect;
+
+use crate::as_code::shift_changes;
+use crate::rest::context::RequestContext;
+use crate::rest::error::Error;
+
+impl RequestContext {
+    /// Submits the command, unless the query has `dry_run`. Also returns the state that it leads to.
+    pub(crate) async fn change_shifts(&mut self, operation: Operation) -> Result<(Effect, State), Error> {
+        self.require_format(DAILY_LIFE)?;
+        let (mut effect, after) = self.try_out(operation.clone())?;
+        if !self.query.flag("dry_run")? {
+            self.submit(operation, None).await?;
+            effect.applied = true;
+        }
+        Ok((effect, after))
+    }
+
+    pub(crate) fn try_out(&self, operation: Operation) -> Result<(Effect, State), Error> {
+        let (now, before) = (self.deps().clock.now(), &*self.state);
+        let id = self.deps().ids.uuid(now);
+        let command =
+            Command { id, actor: self.actor()?, accepted_at: now, idempotency_key: None, operation };
+        let after =
+            dry_run_command(before, &command).map_err(|rejection| Error::rejected(rejection, None))?;
+        let mut effect = Effect { unchanged: after.audit_total == before.audit_total, ..Effect::default() };
+        for (id, moves) in moved_shifts(before, &after, now) {
+            let Some(schedule) = after.schedules.get(&id) else { continue };
+            effect.moves.extend(shift_changes(before, &after, schedule, &moves));
+            let zone = Zone::named_or_utc(&schedule.time_zone);
+            for (user, span) in long_stretches(before, &after, id, &moves) {
+                let Some(user) = after.users.get(&user) else { continue };
+                effect.warnings.push(format!(
+                    "{} is on call for {} on {} days in a row, from {} to {}: `pd cover ask` offers a part of that to the team",
+                    user.name,
+                    schedule.name,
+                    (span.end.since(span.start).as_secs() - 3600).div_ceil(86_400),
+                    zone.format(span.start),
+                    zone.format_with_zone(span.end),
+                ));
+            }
+        }
+        Ok((effect, after))
+    }
+}
