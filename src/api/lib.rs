@@ -61,6 +61,7 @@ const FEED: &str = "/ical/{file}";
 
 /// The page behind the link in a message; the token is the permission.
 const ANSWER: &str = "/a/{token}";
+const COVER: &str = "/cover/{token}";
 
 /// Unknown paths are answered with 404 in PagerDuty's form.
 pub fn router(deps: Deps) -> Router {
@@ -84,6 +85,7 @@ pub fn router(deps: Deps) -> Router {
         .route("/metrics", get(status::metrics))
         .route("/i/{number}", get(incident_page::page))
         .route(ANSWER, get(answers::page::show).post(answers::page::act))
+        .route(COVER, get(answers::cover_page::show).post(answers::cover_page::accept))
         .route("/answers/{provider}", get(answers::callbacks::receive).post(answers::callbacks::receive))
         .route(FEED, get(feeds::ical))
         .route("/contact_card.vcf", get(contact_card::file))
@@ -140,6 +142,8 @@ fn routes_with_token() -> Routes {
         tokens::routes(),
         undo::routes(),
         users::routes(),
+        on_call::handoff::routes(),
+        on_call::cover::routes(),
         on_call::absences::routes(),
         on_call::preferences::routes(),
         webhooks::routes(),
@@ -162,8 +166,7 @@ async fn name_request(Extract(api): Extract<Arc<Api>>, request: Request, next: N
 fn redacted_path(request: &Request) -> &str {
     let path = request.uri().path();
     match request.extensions().get::<MatchedPath>().map(MatchedPath::as_str) {
-        Some(FEED) => FEED,
-        Some(ANSWER) => ANSWER,
+        Some(route @ (FEED | ANSWER | COVER)) => route,
         Some(_) => path,
         None => "(unknown)",
     }

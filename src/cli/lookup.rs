@@ -7,6 +7,7 @@ use pd_base::kind::Kind;
 use pd_client::names::{self, NameMatch};
 use pd_client::{Client, Request, Typed};
 use pd_wire::rest::reference::AnyObject;
+use pd_wire::rest::schedule::Schedule;
 use pd_wire::tolerant;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -274,6 +275,32 @@ pub(super) async fn find_target(client: &Client, name: &str) -> anyhow::Result<(
     }
     let it = match_name(Kind::Schedule, &found, name)?;
     Ok((if it.email.is_some() { Kind::User } else { Kind::Schedule }, it.clone()))
+}
+
+/// The named schedule, or else the only one that has this user.
+pub(super) async fn schedule_or_own(
+    client: &Client,
+    name: Option<&str>,
+    user: &str,
+) -> anyhow::Result<Typed<Schedule>> {
+    if let Some(name) = name {
+        return find_as(client, Kind::Schedule, name).await;
+    }
+    let user = id(client, Kind::User, user).await?;
+    let mut own = client.all::<Schedule>(&Request::get("/schedules")).await?;
+    own.retain(|schedule| schedule.users.iter().any(|it| it.id == user));
+    let names = own.iter().map(|schedule| escape(&schedule.name)).collect::<Vec<_>>().join(", ");
+    match own.pop() {
+        Some(only) if own.is_empty() => Ok(only),
+        Some(_) => {
+            Err(CliError::usage(format!("several schedules have this user: {names}"), "name one").into())
+        }
+        None => Err(CliError::not_found(
+            "no schedule has this user",
+            "name one; `pd schedule list` shows them all",
+        )
+        .into()),
+    }
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ use super::activity::Activity;
 use super::answer::consent::ConsentChange;
 use super::answer::poll::PollChange;
 use super::answer::{Address, Answer, AnswerResult, Choice, Said};
+use super::cover::Offer;
 use super::desired::Desired;
 use super::event::DedupKey;
 use super::forward::queue::Progress;
@@ -454,6 +455,20 @@ pub enum Operation {
         address: Arc<str>,
         result: Result<Vec<Span>, Arc<str>>,
     },
+    AskForCover(Box<Offer>),
+    /// Take the shifts of a request, for the requester.
+    AcceptCover {
+        number: u32,
+    },
+    WithdrawCover {
+        number: u32,
+    },
+    /// Leave a note for whoever is on call next.
+    LeaveHandoffNote {
+        schedule: ScheduleId,
+        /// Empty removes it.
+        text: Arc<str>,
+    },
     /// Create an override that its user knows of from another system, and is not told of.
     ImportOverride {
         schedule: ScheduleId,
@@ -469,6 +484,8 @@ impl Operation {
             Self::AddLink { href, text, .. } => vec![href, text],
             Self::UpdateStatus { subject, message, .. } => vec![subject, message],
             Self::RequestResponders { message, .. } => vec![message],
+            Self::AskForCover(offer) => vec![&mut offer.note],
+            Self::LeaveHandoffNote { text, .. } => vec![text],
             Self::CreateIncident(new) => std::iter::once(&mut new.title).chain(&mut new.details).collect(),
             Self::UpdateIncidents(changes) => {
                 changes.iter_mut().flat_map(|it| it.title.iter_mut().chain(&mut it.resolution)).collect()
@@ -785,6 +802,8 @@ pub enum CommandOutput {
     Undone(Box<UndoResult>),
     /// From format 6 on.
     Answered(Box<AnswerResult>),
+    /// A new request for cover. From format 6 on.
+    Cover(u32),
     Changed,
     /// Everything was as requested already.
     Unchanged,

@@ -124,6 +124,9 @@ impl incidents::fact::FactName {
             | Self::EventsUnapplied
             | Self::LastResortChosen
             | Self::ActivityRecorded
+            | Self::HandoffNoteSet
+            | Self::CoverRequestRemoved
+            | Self::CoverRequestSet
             | Self::AnswerReceived => false,
         }
     }

@@ -1,5 +1,6 @@
 //! Messages that tell users what concerns them, and are about no incident. None of them wakes anybody. From format 6 on.
 
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::id::{CalendarId, ScheduleId, UserId};
@@ -12,6 +13,13 @@ pub enum Notice {
     ShiftLost(MovedShift),
     /// A calendar of the user has not been read for hours.
     CalendarUnread(CalendarId),
+    /// A colleague asks for cover, by the request with this number.
+    CoverAsked(u32),
+    /// The user's shift has started, and something is handed over.
+    Handoff {
+        schedule: ScheduleId,
+        at: Timestamp,
+    },
 }
 
 /// The first shift that a change gave to a user, or took from them.

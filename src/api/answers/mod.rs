@@ -7,6 +7,7 @@
 //! - `page`: the page behind the link in a message; `page_content`: what it shows.
 
 pub(super) mod callbacks;
+pub(super) mod cover_page;
 mod intake;
 mod mail;
 pub(super) mod page;

@@ -24,7 +24,7 @@ use crate::rest::context::Api;
 use crate::rest::links::Links;
 
 /// So long after a message, scanners are at work.
-const SCAN_TIME: Duration = Duration::from_secs(5 * 60);
+pub(super) const SCAN_TIME: Duration = Duration::from_secs(5 * 60);
 /// Invalid links that a group of clients may open in a minute; valid ones are not limited.
 pub(crate) const INVALID_PER_MINUTE: u32 = 30;
 /// Number of these groups, so that their list stays short.
@@ -181,14 +181,14 @@ async fn act_for_app(api: &Api, token: &str, request: Request) -> (StatusCode, S
 }
 
 /// Leads back to the page, so that reloading it repeats nothing.
-fn done(token: &str) -> Response {
+pub(super) fn done(token: &str) -> Response {
     // Relative, since a proxy may serve `pd` under another path.
     let page: String = token.chars().take_while(char::is_ascii_alphanumeric).collect();
     let headers = [(header::LOCATION, page), (header::SET_COOKIE, SET_COOKIE.to_owned())];
     (StatusCode::SEE_OTHER, HEADERS, headers).into_response()
 }
 
-fn is_known(headers: &HeaderMap) -> bool {
+pub(super) fn is_known(headers: &HeaderMap) -> bool {
     let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     cookies.flat_map(|value| value.split(';')).any(|cookie| cookie.trim() == COOKIE)
 }
@@ -218,7 +218,7 @@ fn answerer(api: &Api, token: &str, request: &Request) -> Result<Answerer, (Stat
 }
 
 /// Counts an invalid link.
-fn are_too_many(api: &Api, request: &Request) -> bool {
+pub(super) fn are_too_many(api: &Api, request: &Request) -> bool {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|ConnectInfo(peer)| peer.ip());
     let usage = api.invalid_links.take(client_group(peer), api.deps.clock.monotonic());
     usage.is_some_and(|usage| usage.exceeded)
@@ -241,7 +241,7 @@ async fn page(api: &Api, answerer: &Answerer, reader: &Reader, said: Option<Stri
     }
 }
 
-fn notice(status: StatusCode, notice: &Notice) -> Response {
+pub(super) fn notice(status: StatusCode, notice: &Notice) -> Response {
     match notice.html() {
         Ok(html) => (status, HEADERS, Html(html)).into_response(),
         Err(reason) => failed(&reason),

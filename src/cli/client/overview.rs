@@ -10,7 +10,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Incidents", &["trigger", "list", "show", "watch", "ack", "resolve", "snooze", "undo", "note", "tui"]),
     ("On-call", &["oncall", "schedule", "override"]),
     ("Services and events", &["service", "rule", "maintenance"]),
-    ("Configuration", &["apply", "export"]),
+    ("Configuration", &["apply"]),
     ("Server", &["serve", "status", "doctor", "demo"]),
     ("Client", &["context"]),
 ];

@@ -3,9 +3,11 @@
 pub(crate) mod away;
 pub(crate) mod calendar;
 pub(crate) mod check;
+pub(crate) mod cover;
 pub(crate) mod effect;
 pub(crate) mod feed;
 pub(crate) mod gantt;
+pub(crate) mod handoff;
 pub(crate) mod mail_relays;
 pub(crate) mod oncall;
 pub(crate) mod overrides;

@@ -16,9 +16,11 @@ use crate::answer::poll::Poll;
 use crate::audit::Change;
 use crate::change_event::ChangeEvent;
 use crate::command::CommandResult;
+use crate::cover::CoverRequest;
 use crate::directions::RequestResult;
 use crate::event::{DedupKey, EventAddress, EventExcerpt};
 use crate::forward::queue::{Progress, QueuedEvent};
+use crate::handoff::HandoffNote;
 use crate::heartbeat::{Heartbeat, LastPing};
 use crate::id::{
     CalendarId, ContactMethodId, EscalationRuleId, FeedId, HeartbeatId, IdKey, IncidentNumber, IntegrationId,
@@ -719,6 +721,17 @@ pub enum Fact {
     },
     /// From format 6 on.
     ActivityRecorded(Box<Activity>),
+    /// From format 6 on.
+    HandoffNoteSet {
+        schedule: ScheduleId,
+        note: Option<Arc<HandoffNote>>,
+    },
+    /// From format 6 on.
+    CoverRequestRemoved {
+        number: u32,
+    },
+    /// From format 6 on.
+    CoverRequestSet(Arc<CoverRequest>),
 }
 
 /// See [`Fact::IncidentOpened`].

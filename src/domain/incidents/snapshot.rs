@@ -20,8 +20,10 @@ use crate::answer::poll::Poll;
 use crate::audit::Change;
 use crate::change_event::ChangeEvent;
 use crate::command::CommandResult;
+use crate::cover::CoverRequest;
 use crate::directions::RequestResult;
 use crate::forward::queue::{QueueStatus, QueuedEvent};
+use crate::handoff::HandoffNote;
 use crate::heartbeat::Heartbeat;
 use crate::id::{EscalationRuleId, ObjectId, ScheduleId, TokenId, UserId};
 use crate::incident::Incident;
@@ -131,6 +133,10 @@ pub enum Record {
     /// Oldest first.
     Lapse(Lapse),
     TokenUsed(TokenId, Timestamp),
+    /// From format 6 on.
+    HandoffNote(ScheduleId, Arc<HandoffNote>),
+    /// From format 6 on.
+    CoverRequest(Arc<CoverRequest>),
 }
 
 /// Totals since the installation was set up.
@@ -202,6 +208,8 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(state.ledger.accepted.iter().map(|(hour, count)| Record::Accepted(*hour, *count)))
         .chain(state.ledger.lapses.iter().cloned().map(Record::Lapse))
         .chain(state.ledger.token_uses.iter().map(|(token, at)| Record::TokenUsed(*token, *at)))
+        .chain(state.handoff_notes.iter().map(|(id, note)| Record::HandoffNote(*id, Arc::clone(note))))
+        .chain(state.cover_requests.values().cloned().map(Record::CoverRequest))
 }
 
 fn conversation_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
@@ -355,6 +363,8 @@ fn insert_record(state: &mut State, record: Record) {
         Record::Accepted(hour, count) => _ = state.ledger.accepted.insert(hour, count),
         Record::Lapse(lapse) => state.ledger.lapses.push_back(lapse),
         Record::TokenUsed(token, at) => _ = state.ledger.token_uses.insert(token, at),
+        Record::CoverRequest(request) => _ = state.cover_requests.insert(request.number, request),
+        Record::HandoffNote(id, note) => _ = state.handoff_notes.insert(id, note),
         Record::Audited(change) => {
             state.audit_total = change.number;
             state.audit.push_back(change);

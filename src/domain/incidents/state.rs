@@ -17,10 +17,12 @@ use crate::answer::poll::Poll;
 use crate::audit::Change;
 use crate::change_event::ChangeEvent;
 use crate::command::CommandResult;
+use crate::cover::CoverRequest;
 use crate::directions::RequestResult;
 use crate::event::{DedupKey, EventAddress};
 use crate::forward::Forward;
 use crate::forward::queue::Queue;
+use crate::handoff::HandoffNote;
 use crate::heartbeat::Heartbeat;
 use crate::id::{
     EscalationRuleId, HeartbeatId, IdKey, IncidentNumber, IntegrationId, MaintenanceWindowId, ObjectId,
@@ -155,6 +157,10 @@ pub struct State {
     /// Changes ever recorded.
     pub audit_total: u64,
     pub ledger: Ledger,
+    /// By number: those whose shifts are ahead or have ended lately, and the latest.
+    pub cover_requests: OrdMap<u32, Arc<CoverRequest>>,
+    /// The latest of each schedule.
+    pub handoff_notes: OrdMap<ScheduleId, Arc<HandoffNote>>,
 }
 
 /// An object of a kind that has no facts and operations of its own, but shares those that carry this.

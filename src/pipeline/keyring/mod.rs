@@ -10,6 +10,7 @@ pub(crate) mod codes;
 pub mod endpoint;
 mod file;
 pub mod links;
+pub mod personal;
 mod signing;
 
 use std::io;

@@ -47,6 +47,11 @@ impl Links {
         format!("{}/a/{token}", self.public_url)
     }
 
+    /// `path` begins with a slash.
+    pub(super) fn of(&self, path: &str) -> String {
+        format!("{}{path}", self.public_url)
+    }
+
     /// The REST URL of an incident, by its `Q` id.
     pub fn resource(&self, id: &str) -> String {
         format!("{}/incidents/{id}", self.public_url)
@@ -182,7 +187,7 @@ pub(super) fn message(
     let parts: Vec<_> = parts.collect();
     let (kind, token) = if needed.first()?.purpose == Purpose::OptedOut {
         (MessageKind::OptedOut, None)
-    } else if let Some(text) = (Writer { state, to: &to, now: at }).text(needed.first()?.purpose) {
+    } else if let Some(text) = (Writer { state, context, to: &to, now: at }).text(needed.first()?.purpose) {
         (MessageKind::Notice(text), None)
     } else if parts.is_empty() {
         // A token without incidents is that of a test.

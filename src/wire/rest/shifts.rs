@@ -1,9 +1,10 @@
-//! Time away, and what a change does to shifts; additions of `pd`.
+//! Time away, cover, handoffs, and what a change does to shifts; additions of `pd`.
 
 use serde::{Deserialize, Serialize};
 
+use super::analysis::Period;
 use super::envelope::named;
-use super::reference::Reference;
+use super::reference::{Reference, ReferenceInput};
 use crate::configuration::ShiftChange;
 
 /// What a request does to shifts, or would do with `dry_run=true`.
@@ -28,8 +29,75 @@ pub struct TimeAway {
     pub end: String,
 }
 
+/// A request for cover.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Cover {
+    /// Its number.
+    pub id: String,
+    pub schedule: Reference,
+    /// Whose shifts they are.
+    pub user: Reference,
+    /// In the schedule's time zone.
+    pub shifts: Vec<Period>,
+    pub note: String,
+    pub asked: Vec<Reference>,
+    /// `open`, `taken`, `withdrawn`, or `over`: the user has none of the shifts any more.
+    pub status: String,
+    pub taken_by: Option<Reference>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct CoverCreate {
+    pub schedule: ReferenceInput,
+    /// Default: the caller.
+    #[serde(default)]
+    pub user: Option<ReferenceInput>,
+    /// The user's shifts within it are offered. Default: the present or next turn.
+    #[serde(default)]
+    pub within: Option<Period>,
+    /// Default: the team, without those who are away.
+    #[serde(default)]
+    pub ask: Vec<ReferenceInput>,
+    #[serde(default)]
+    pub note: String,
+}
+
+/// What the next user of a schedule is told.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Handoff {
+    pub schedule: Reference,
+    pub note: Option<HandoffNote>,
+    /// The oldest 100.
+    pub incidents: Vec<HandedIncident>,
+    pub more: usize,
+}
+
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HandoffNote {
+    /// Empty in a request removes it.
+    pub text: String,
+    pub by: Reference,
+    pub written_at: String,
+    pub passed_on_at: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HandedIncident {
+    pub incident: Reference,
+    /// `triggered`, `acknowledged`, `held`, or `snoozed until` and the time.
+    pub standing: String,
+}
+
 named! {
     Effect: "effect", "effects";
+    Cover: "cover_request", "cover_requests";
+    CoverCreate: "cover_request", "cover_requests";
+    Handoff: "handoff", "handoffs";
+    HandoffNote: "note", "notes";
     TimeAway: "absence", "absences";
     super::feed::Absence: "absence", "absences";
 }

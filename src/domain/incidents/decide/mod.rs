@@ -12,6 +12,7 @@ mod escalation;
 mod event;
 mod event_dry_run;
 mod group;
+mod handoff;
 mod handover;
 mod heartbeat;
 mod hold;

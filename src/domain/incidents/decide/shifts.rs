@@ -8,7 +8,8 @@ use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 
 use super::draft::Draft;
-use super::page;
+use super::{handoff, page};
+use crate::format::DAILY_LIFE;
 use crate::id::{ContactMethodId, ObjectId, ScheduleId, UserId};
 use crate::incidents::fact::Fact;
 use crate::incidents::state::State;
@@ -36,14 +37,23 @@ pub(super) fn decide(draft: &mut Draft, before: &State) {
         return;
     }
     let now = draft.now;
-    for id in affected(before, &draft.state) {
+    for id in &affected(before, &draft.state) | &handoff::newly_expected(draft) {
         let state = &draft.state;
-        let is_wanted = || state.schedules.get(&id).is_some_and(|it| !interests(state, it).is_empty());
+        let is_wanted = || {
+            state
+                .schedules
+                .get(&id)
+                .is_some_and(|it| !interests(state, it).is_empty() || handoff::is_expected(state, id))
+        };
         let watch = match state.shift_watches.get(&id) {
             Some(old) => (**old).clone(),
-            None if is_wanted() => {
-                ShiftWatch { checked_at: now, next_at: None, announced: Vec::new(), unanswered: Vec::new() }
-            }
+            None if is_wanted() => ShiftWatch {
+                checked_at: now,
+                next_at: None,
+                announced: Vec::new(),
+                unanswered: Vec::new(),
+                handed_over_at: None,
+            },
             None => continue,
         };
         // Nothing was missed unless a check is overdue.
@@ -148,12 +158,15 @@ fn interests(state: &State, schedule: &Schedule) -> Interests {
 fn check(draft: &mut Draft, id: ScheduleId) {
     let (state, now) = (draft.state.clone(), draft.now);
     let watched = state.schedules.get(&id).map(|schedule| (schedule, interests(&state, schedule)));
-    let watched = watched.filter(|(_, interests)| !interests.is_empty()).zip(state.shift_watches.get(&id));
+    let watched = watched
+        .filter(|(_, interests)| !interests.is_empty() || handoff::is_expected(&state, id))
+        .zip(state.shift_watches.get(&id));
     let Some(((schedule, interests), old)) = watched else {
         return draft.emit(Fact::ShiftsWatched { schedule: id, watch: None });
     };
     let schedule = state.resolve_schedule(schedule);
-    let advances: BTreeSet<Duration> = interests.keys().map(|interest| interest.advance).collect();
+    let mut advances: BTreeSet<Duration> = interests.keys().map(|interest| interest.advance).collect();
+    advances.extend((state.format >= DAILY_LIFE).then_some(Duration::ZERO));
     let start = old.checked_at.minus(OVERLAP).max(now.minus(LATE_MAX));
     let handoffs = handoffs(&schedule, start, now.plus(advances.last().copied().unwrap_or_default()));
 
@@ -184,6 +197,13 @@ fn check(draft: &mut Draft, id: ScheduleId) {
             watch.unanswered.retain(|test| test.user != user.id);
             watch.unanswered.push(ShiftTest { user: user.id, sent_at: now, shift });
         }
+    }
+    if let Some(&Handoff { at, to: Some(user), .. }) = handoffs.iter().rfind(|it| it.at <= now)
+        && state.format >= DAILY_LIFE
+        && watch.handed_over_at < Some(at)
+    {
+        watch.handed_over_at = Some(at);
+        handoff::summarise(draft, id, user, at);
     }
     let next = advances.iter().filter_map(|it| Some(schedule.next_change(now.plus(*it))?.minus(*it)));
     let ends = watch.unanswered.iter().map(|test| test.shift.end).filter(|end| *end < Timestamp::MAX);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use pd_base::integration::IntegrationKind;
 
 use super::monitoring;
+use crate::handoff::HandoffNote;
 use crate::id::{CalendarId, IntegrationId, ObjectId, PolicyId, ScheduleId, ServiceId, UserId};
 use crate::incidents::state::State;
 use crate::incidents::table::Object;
@@ -158,4 +159,11 @@ pub(in crate::incidents) fn set_shift_watch(
         state.shift_timers.extend(watch.next_at.map(|at| (at, id)));
         state.shift_watches.insert(id, watch);
     }
+}
+
+pub(super) fn set_handoff_note(state: &mut State, schedule: ScheduleId, note: Option<Arc<HandoffNote>>) {
+    match note {
+        Some(note) => state.handoff_notes.insert(schedule, note),
+        None => state.handoff_notes.remove(&schedule),
+    };
 }

@@ -71,6 +71,13 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         }
         Fact::ForwardQueued { ref forwards, ref event } => forward::enqueue(state, forwards, event),
         Fact::ActivityRecorded(ref activity) => state.ledger.add(activity),
+        Fact::CoverRequestSet(ref request) => {
+            _ = state.cover_requests.insert(request.number, Arc::clone(request))
+        }
+        Fact::CoverRequestRemoved { number } => _ = state.cover_requests.remove(&number),
+        Fact::HandoffNoteSet { schedule, ref note } => {
+            config::set_handoff_note(state, schedule, note.clone())
+        }
         Fact::LinksRevoked { at } => state.links_revoked_at = at,
         Fact::DoorOpened { door, process, at } => {
             state.doors.insert(door, Door { process, opened_at: at });
@@ -166,6 +173,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::ScheduleCreated(ref new) | Fact::ScheduleUpdated(ref new) => config::set_schedule(state, new),
         Fact::ScheduleDeleted { id } => {
             state.schedules.remove(&id);
+            state.handoff_notes.remove(&id);
             config::remove_from_teams(state, id.object_id());
         }
         Fact::OverrideSet { schedule, ref entry } => {

@@ -11,10 +11,12 @@ use pd_domain::notice::Notice;
 use pd_domain::purpose::Purpose;
 use pd_domain::schedule::{Span, TIME_MAX};
 
+use super::compose::MessageContext;
 use super::transport::{Addressee, NoticeText};
 
 pub(super) struct Writer<'a> {
     pub(super) state: &'a State,
+    pub(super) context: &'a MessageContext<'a>,
     pub(super) to: &'a Addressee,
     pub(super) now: Timestamp,
 }
@@ -27,6 +29,8 @@ impl Writer<'_> {
             Notice::ShiftGained(shift) => self.shift_gained(shift),
             Notice::ShiftLost(shift) => self.shift_lost(shift),
             Notice::CalendarUnread(id) => self.calendar_unread(id),
+            Notice::CoverAsked(number) => self.cover_asked(number),
+            Notice::Handoff { schedule, at } => self.handoff(schedule, at),
         })
     }
 

@@ -10,6 +10,7 @@ mod calendar;
 mod check;
 mod configure;
 mod contact_method;
+mod cover;
 mod feed;
 mod forward;
 mod heartbeat;
@@ -290,6 +291,12 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::RecordCalendar { id, address, result } => {
             calendar::record_reading(draft, *id, address, result)
         }
+        Operation::AskForCover(offer) => undo::change_shifts(draft, user, |draft| cover::ask(draft, offer)),
+        Operation::AcceptCover { number } => {
+            undo::change_shifts(draft, user, |draft| cover::accept(draft, by, *number))
+        }
+        Operation::WithdrawCover { number } => cover::withdraw(draft, *number),
+        Operation::LeaveHandoffNote { schedule, text } => schedule::leave_note(draft, by, *schedule, text),
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
 }

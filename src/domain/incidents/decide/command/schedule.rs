@@ -1,6 +1,7 @@
 //! Commands about schedules and their layers.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
@@ -9,7 +10,9 @@ use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use super::team::{self, TeamAsset};
 use crate::command::{CommandOutput, Rejection};
 use crate::format::{DAILY_LIFE, MOVING_IN};
+use crate::handoff::HandoffNote;
 use crate::id::{LayerId, ObjectId, ScheduleId, UserId};
+use crate::incident::Agent;
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::schedule::changes::{LayerFields, ScheduleChange};
@@ -19,6 +22,7 @@ use crate::user::User;
 const SCHEDULES_MAX: usize = 5_000;
 const LAYERS_MAX: usize = 100;
 const USERS_MAX: usize = 100;
+const NOTE_MAX: usize = 2_000;
 const RESTRICTIONS_MAX: usize = 28;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// Shorter turns would make a year of shifts too long to show.
@@ -247,6 +251,22 @@ pub(super) fn delete(draft: &mut Draft, id: ScheduleId) -> Result<CommandOutput,
     errors.into_in_use()?;
     revoke_feeds(draft, id);
     draft.emit(Fact::ScheduleDeleted { id });
+    Ok(CommandOutput::Changed)
+}
+
+pub(super) fn leave_note(
+    draft: &mut Draft,
+    by: Agent,
+    schedule: ScheduleId,
+    text: &Arc<str>,
+) -> Result<CommandOutput, Rejection> {
+    check::format(draft, DAILY_LIFE)?;
+    check::find::<Schedule>(draft, schedule)?;
+    let (by, mut errors) = (check::requester(by, "leave a note for the next shift")?, Errors::default());
+    errors.text("note", text, NOTE_MAX);
+    errors.into_invalid()?;
+    let note = HandoffNote { by, text: text.clone(), written_at: draft.now, passed_on_at: None };
+    draft.emit(Fact::HandoffNoteSet { schedule, note: (!text.trim().is_empty()).then(|| Arc::new(note)) });
     Ok(CommandOutput::Changed)
 }
 

@@ -1,0 +1,170 @@
+//! Commands about requests for cover.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::check::{self, Errors};
+use super::overrides;
+use crate::command::{CommandOutput, Rejection};
+use crate::cover::{CoverRequest, CoverStatus, Offer, colleagues, may_respond};
+use crate::id::UserId;
+use crate::incident::Agent;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::page;
+use crate::incidents::fact::Fact;
+use crate::notice::Notice;
+use crate::schedule::absence::merge_spans;
+use crate::schedule::changes::NewOverride;
+use crate::schedule::{Schedule, Span, clip};
+use crate::user::User;
+
+const REQUESTS_MAX: usize = 1_000;
+const SHIFTS_MAX: usize = 100;
+const ASKED_MAX: usize = 100;
+const NOTE_MAX: usize = 500;
+/// Of the time within which shifts are offered.
+const LENGTH_MAX: Duration = Duration::from_hours(92 * 24);
+/// After its last shift, a request's link still says what became of it.
+const ENDED_KEPT_FOR: Duration = Duration::from_hours(7 * 24);
+
+pub(super) fn ask(draft: &mut Draft, wanted: &Offer) -> Result<CommandOutput, Rejection> {
+    let (schedule, user) =
+        (check::find::<Schedule>(draft, wanted.schedule)?, check::find::<User>(draft, wanted.user)?);
+    let times = merge_spans(wanted.shifts.clone());
+    if times.first().zip(times.last()).is_some_and(|(first, last)| last.end.since(first.start) > LENGTH_MAX) {
+        return Err(check::invalid("at most three months can be offered at once: give a shorter time"));
+    }
+    let shifts = Offer { shifts: times, ..wanted.clone() }.remaining(&draft.state, draft.now);
+    if shifts.is_empty() {
+        return Err(check::invalid(format!(
+            "{} is not on call for {} at that time",
+            user.name, schedule.name
+        )));
+    }
+    let mut asked = wanted.asked.clone();
+    if asked.is_empty() {
+        let is_away = |id: &UserId| draft.state.absences.of(*id).iter().any(|away| meets(&shifts, *away));
+        asked.extend(colleagues(&draft.state, &schedule, draft.now).into_iter().filter(|id| !is_away(id)));
+    }
+    asked.retain(|id| *id != user.id);
+    asked.sort();
+    asked.dedup();
+    let offer = Offer { shifts, asked, ..wanted.clone() };
+    let number = draft.state.cover_requests.get_max().map_or(1, |(number, _)| number.saturating_add(1));
+    remove_ended(draft);
+    check_offer(draft, &offer)?;
+    for user in &offer.asked {
+        page::notify(draft, *user, Notice::CoverAsked(number));
+    }
+    draft.emit(Fact::CoverRequestSet(Arc::new(CoverRequest {
+        number,
+        offer,
+        created_at: draft.now,
+        status: CoverStatus::Open,
+    })));
+    Ok(CommandOutput::Cover(number))
+}
+
+fn meets(shifts: &[Span], span: Span) -> bool {
+    shifts.iter().any(|shift| clip(*shift, span).is_some())
+}
+
+fn remove_ended(draft: &mut Draft) {
+    let old = draft.now.minus(ENDED_KEPT_FOR);
+    for (number, request) in &draft.state.cover_requests.clone() {
+        if request.offer.shifts.iter().all(|shift| shift.end <= old) {
+            draft.emit(Fact::CoverRequestRemoved { number: *number });
+        }
+    }
+}
+
+fn check_offer(draft: &Draft, offer: &Offer) -> Result<(), Rejection> {
+    let (mut errors, requests) = (Errors::default(), &draft.state.cover_requests);
+    errors.text("note", &offer.note, NOTE_MAX);
+    errors.unless(offer.shifts.len() <= SHIFTS_MAX, || {
+        format!("at most {SHIFTS_MAX} shifts can be offered at once")
+    });
+    errors.unless(requests.len() < REQUESTS_MAX, || {
+        format!("there are {REQUESTS_MAX} requests for cover already")
+    });
+    errors.unless((1..=ASKED_MAX).contains(&offer.asked.len()), || {
+        format!("{} colleagues are there at that time: name 1 to {ASKED_MAX} to ask", offer.asked.len())
+    });
+    for user in &offer.asked {
+        errors.unless(may_respond(&draft.state, *user), || {
+            format!("{} may not act on incidents", name(draft, *user))
+        });
+    }
+    let is_same = |it: &Offer| {
+        (it.schedule, it.user) == (offer.schedule, offer.user)
+            && it.shifts.iter().any(|it| meets(&offer.shifts, *it))
+    };
+    if let Some(open) = requests.values().find(|it| it.status == CoverStatus::Open && is_same(&it.offer)) {
+        errors.add(format!("request {} offers that time already: withdraw it first", open.number));
+    }
+    errors.into_invalid()
+}
+
+/// The overrides tell the user who has asked.
+pub(super) fn accept(draft: &mut Draft, by: Agent, number: u32) -> Result<CommandOutput, Rejection> {
+    let (user, request) = (check::requester(by, "take a shift")?, find(draft, number)?);
+    if request.status == CoverStatus::Taken(user) {
+        return Ok(CommandOutput::Unchanged);
+    }
+    check_open(draft, &request)?;
+    let (offer, mut errors) = (&request.offer, Errors::default());
+    let shifts = offer.remaining(&draft.state, draft.now);
+    errors.unless(user != offer.user, || {
+        "these are your own shifts: withdraw the request to keep them".to_owned()
+    });
+    errors.unless(may_respond(&draft.state, user), || "your role may not act on incidents".to_owned());
+    errors.unless(!shifts.is_empty(), || {
+        format!("{} has none of these shifts any more", name(draft, offer.user))
+    });
+    errors.into_invalid()?;
+    for Span { start, end } in shifts {
+        overrides::create(draft, offer.schedule, &NewOverride { user, start, end })?;
+    }
+    set_status(draft, &request, CoverStatus::Taken(user))
+}
+
+pub(super) fn withdraw(draft: &mut Draft, number: u32) -> Result<CommandOutput, Rejection> {
+    let request = find(draft, number)?;
+    if request.status == CoverStatus::Withdrawn {
+        return Ok(CommandOutput::Unchanged);
+    }
+    check_open(draft, &request)?;
+    set_status(draft, &request, CoverStatus::Withdrawn)
+}
+
+fn find(draft: &Draft, number: u32) -> Result<Arc<CoverRequest>, Rejection> {
+    draft
+        .state
+        .cover_requests
+        .get(&number)
+        .cloned()
+        .ok_or_else(|| check::not_found("request for cover", number))
+}
+
+fn check_open(draft: &Draft, request: &CoverRequest) -> Result<(), Rejection> {
+    match request.status {
+        CoverStatus::Open => Ok(()),
+        CoverStatus::Taken(user) => {
+            Err(check::invalid(format!("{} has taken these shifts already", name(draft, user))))
+        }
+        CoverStatus::Withdrawn => Err(check::invalid("the request was withdrawn")),
+    }
+}
+
+fn set_status(
+    draft: &mut Draft,
+    request: &CoverRequest,
+    status: CoverStatus,
+) -> Result<CommandOutput, Rejection> {
+    draft.emit(Fact::CoverRequestSet(Arc::new(CoverRequest { status, ..request.clone() })));
+    Ok(CommandOutput::Changed)
+}
+
+fn name(draft: &Draft, user: UserId) -> Arc<str> {
+    draft.state.users.get(&user).map_or_else(|| user.as_str().into(), |user| user.name.clone())
+}
