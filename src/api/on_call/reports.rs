@@ -69,12 +69,16 @@ async fn people(cx: RequestContext, Body(times): Body<WorkingTimes>) -> Reply {
         people.add_shifts(user, &home(user), shifts);
         tokio::task::yield_now().await;
     }
+    let mut paged: BTreeMap<UserId, Vec<_>> = BTreeMap::new();
     let mut incidents =
         history::incidents(&cx, Span { start: range.start.minus(OPENED_BEFORE_MAX), ..range }).await?;
     while let Some(found) = incidents.try_next().await? {
         for (user, at) in pages(found.incident()).into_iter().filter(|(_, at)| range.contains(*at)) {
-            people.add_page(user, &home(user), at);
+            paged.entry(user).or_default().push(at);
         }
+    }
+    for (user, times) in paged {
+        people.add_pages(user, &home(user), times);
     }
     let (view, hours) = (cx.view()?, |time: Duration| (time.as_secs_f64() / 36.0).round() / 100.0);
     let mut loads: Vec<_> = people.loads.into_iter().collect();
@@ -82,6 +86,7 @@ async fn people(cx: RequestContext, Body(times): Body<WorkingTimes>) -> Reply {
     let rows = loads.into_iter().map(|((month, user), load)| {
         let [day_hours, night_hours, weekend_hours, holiday_hours] = load.on_call.map(hours);
         let [day_pages, night_pages, weekend_pages, holiday_pages] = load.pages;
+        let [_, night_interruptions, weekend_interruptions, holiday_interruptions] = load.interruptions;
         PersonRow {
             month: month.strftime("%Y-%m").to_string(),
             id: user.to_string(),
@@ -96,6 +101,10 @@ async fn people(cx: RequestContext, Body(times): Body<WorkingTimes>) -> Reply {
             night_pages,
             weekend_pages,
             holiday_pages,
+            interruptions: load.interruptions.iter().sum(),
+            night_interruptions,
+            weekend_interruptions,
+            holiday_interruptions,
         }
     });
     reply::one(Report { rows: rows.collect(), notes })

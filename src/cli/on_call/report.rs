@@ -113,7 +113,7 @@ pub(crate) struct Period {
     zone: ZoneArgs,
 }
 
-const PEOPLE: [Column<PersonRow>; 10] = [
+const PEOPLE: [Column<PersonRow>; 11] = [
     column("MONTH", |it, _| Cell::new(&it.month)),
     shrinking("USER", |it, _| Cell::new(&it.user)),
     column("HOURS", |it, _| figure(it.hours)),
@@ -121,9 +121,10 @@ const PEOPLE: [Column<PersonRow>; 10] = [
     column("WEEKEND", |it, _| figure(it.weekend_hours)),
     column("HOLIDAY", |it, _| figure(it.holiday_hours)),
     column("PAGES", |it, _| figure(it.pages)),
-    column("AT NIGHT", |it, _| figure(it.night_pages)),
-    column("ON WEEKENDS", |it, _| figure(it.weekend_pages)),
-    column("ON HOLIDAYS", |it, _| figure(it.holiday_pages)),
+    column("INTERRUPTIONS", |it, _| figure(it.interruptions)),
+    column("AT NIGHT", |it, _| figure(it.night_interruptions)),
+    column("ON WEEKENDS", |it, _| figure(it.weekend_interruptions)),
+    column("ON HOLIDAYS", |it, _| figure(it.holiday_interruptions)),
 ];
 
 const SERVICES: [Column<ServiceRow>; 8] = [

@@ -44,6 +44,15 @@ pub struct PersonRow {
     pub night_pages: u64,
     pub weekend_pages: u64,
     pub holiday_pages: u64,
+    /// Pages that came in one message count once.
+    #[serde(default)]
+    pub interruptions: u64,
+    #[serde(default)]
+    pub night_interruptions: u64,
+    #[serde(default)]
+    pub weekend_interruptions: u64,
+    #[serde(default)]
+    pub holiday_interruptions: u64,
 }
 
 /// How fast the incidents of a service were answered.

@@ -6,6 +6,7 @@ pub mod promise;
 mod services;
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 pub use self::noise::Noise;
 pub use self::people::{Night, People};
@@ -14,6 +15,9 @@ use pd_base::time::Timestamp;
 
 use crate::id::UserId;
 use crate::incident::{Incident, LogEntryKind, NotifyOutcome};
+
+/// Less than a bundling window, so that two messages are two interruptions.
+const SAME_INTERRUPTION: Duration = Duration::from_secs(15);
 
 /// Each time that a user was paged and a message went out. Further messages of the same page do not count.
 pub fn pages(incident: &Incident) -> Vec<(UserId, Timestamp)> {
@@ -34,5 +38,12 @@ pub fn pages(incident: &Incident) -> Vec<(UserId, Timestamp)> {
             _ => {}
         }
     }
+    pages
+}
+
+/// When each interruption by pages at these times began. The pages of one message are one, also by several channels.
+pub fn interruptions(mut pages: Vec<Timestamp>) -> Vec<Timestamp> {
+    pages.sort_unstable();
+    pages.dedup_by(|later, first| later.since(*first) < SAME_INTERRUPTION);
     pages
 }

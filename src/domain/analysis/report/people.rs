@@ -35,6 +35,7 @@ enum TimeKind {
 pub struct Load {
     pub on_call: [Duration; 4],
     pub pages: [u64; 4],
+    pub interruptions: [u64; 4],
 }
 
 #[derive(Debug)]
@@ -63,9 +64,16 @@ impl People {
         }
     }
 
-    pub fn add_page(&mut self, user: UserId, home: &Zone, at: Timestamp) {
-        let kind = self.kind(home, at);
-        self.load(user, at).pages[kind as usize] += 1;
+    /// Takes all pages of a user.
+    pub fn add_pages(&mut self, user: UserId, home: &Zone, pages: Vec<Timestamp>) {
+        for at in &pages {
+            let kind = self.kind(home, *at);
+            self.load(user, *at).pages[kind as usize] += 1;
+        }
+        for at in super::interruptions(pages) {
+            let kind = self.kind(home, at);
+            self.load(user, at).interruptions[kind as usize] += 1;
+        }
     }
 
     fn load(&mut self, user: UserId, at: Timestamp) -> &mut Load {
@@ -111,14 +119,20 @@ mod tests {
         // From a Friday to Good Friday; the clocks go forward on the Sunday between.
         let week = Span { start: at("2026-03-27T09:00"), end: at("2026-04-03T09:00") };
         people.add_shifts(user, &zone, vec![week, Span { end: at("2026-03-30T00:00"), ..week }]);
-        for time in ["2026-03-27T21:59", "2026-03-27T22:00", "2026-03-28T03:00", "2026-04-03T03:00"] {
-            people.add_page(user, &zone, at(time));
-        }
+        let pages = ["2026-03-27T21:59", "2026-03-27T22:00", "2026-03-28T03:00", "2026-04-03T03:00"];
+        people.add_pages(user, &zone, pages.map(at).to_vec());
         let months: Vec<_> = people
             .loads
             .values()
             .map(|it| (it.on_call.map(|time| time.as_secs() / 3600), it.pages))
             .collect();
         assert_eq!(months, [([45, 18, 47, 0], [1, 1, 1, 0]), ([32, 16, 0, 9], [0, 0, 0, 1])]);
+    }
+
+    #[test]
+    fn a_storm_in_two_messages_is_two_interruptions() {
+        let second = |second: i64| Timestamp::from_millis(second * 1000);
+        let pages = [second(0)].into_iter().chain([second(30); 99]).chain([second(31)]).collect();
+        assert_eq!(super::super::interruptions(pages), [second(0), second(30)]);
     }
 }
