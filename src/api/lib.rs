@@ -39,6 +39,7 @@ pub use crate::calendars::by_url::read_calendars;
 use crate::calendars::feeds;
 use crate::configuration::{audit, tokens};
 use crate::incidents::{explanation, incident_page, message_preview, undo};
+pub use crate::on_call::weekly_report::send_weekly_reports;
 use crate::on_call::{
     check, contact_card, contact_checks, contact_methods, last_resort, notification_rules, oncalls,
     overrides, policies, reports, schedules, team_channels, teams, users,

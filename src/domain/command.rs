@@ -37,6 +37,7 @@ use super::schedule::Span;
 use super::schedule::changes::{CalendarChange, NewFeed, NewOverride, ScheduleChange};
 use super::sealed::{Sealed, SealedKey};
 use super::service::{Grouping, IntegrationSetup, RoutingKey, UrgencyRule};
+use super::subscription::WeeklyReport;
 use super::support_hours::{ScheduledAction, SupportHours};
 use super::team::TeamChange;
 use super::token::Scope;
@@ -468,6 +469,11 @@ pub enum Operation {
         schedule: ScheduleId,
         /// Empty removes it.
         text: Arc<str>,
+    },
+    /// Send a user the report of a week, if it is still due.
+    ReportWeek {
+        user: UserId,
+        report: Arc<WeeklyReport>,
     },
     /// Create an override that its user knows of from another system, and is not told of.
     ImportOverride {

@@ -46,6 +46,7 @@ pub mod sender_order;
 pub mod service;
 pub mod shift_notice;
 pub mod subscriber;
+pub mod subscription;
 pub mod support_hours;
 pub mod team;
 pub mod team_channel;

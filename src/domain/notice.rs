@@ -15,6 +15,8 @@ pub enum Notice {
     CalendarUnread(CalendarId),
     /// A colleague asks for cover, by the request with this number.
     CoverAsked(u32),
+    /// The state has the user's latest.
+    WeeklyReport,
     /// The user's shift has started, and something is handed over.
     Handoff {
         schedule: ScheduleId,

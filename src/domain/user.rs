@@ -8,6 +8,7 @@ use strum::VariantArray;
 
 use super::answer::consent::{Consent, ConsentChange};
 pub use super::channel::Channel;
+use super::subscription::Subscription;
 use pd_base::fields::is_default;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
@@ -48,6 +49,8 @@ pub struct Preferences {
     /// No notices of changed shifts, and no summaries at handoffs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub mutes_shift_notices: bool,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subscriptions: Vec<Subscription>,
 }
 
 impl Object for User {

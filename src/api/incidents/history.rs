@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use pd_domain::id::ServiceId;
+use pd_domain::incidents::state::State;
 use pd_domain::schedule::Span;
-use pd_store::archive::{Filter, Sort};
+use pd_store::archive::{Archive, Filter, Sort};
 
 use super::LoadedIncident;
 use crate::on_call::schedules::check_length;
@@ -39,14 +40,19 @@ pub(crate) async fn incidents(
     cx: &RequestContext,
     range: Span,
 ) -> Result<BoxStream<'_, Result<LoadedIncident, Error>>, Error> {
-    let filter = Filter {
-        services: services(cx)?,
-        since: Some(range.start),
-        until: Some(range.end),
-        ..Filter::default()
-    };
-    let archived = cx.deps().archive.rows(&filter, Sort::default(), INCIDENTS_MAX + 1).await?;
-    let live = cx.state.incidents.values().filter(|it| {
+    of_services(&cx.state, &*cx.deps().archive, services(cx)?, range).await
+}
+
+/// The same of these services; of all, if there are none.
+pub(crate) async fn of_services<'a>(
+    state: &'a State,
+    archive: &'a dyn Archive,
+    services: Vec<ServiceId>,
+    range: Span,
+) -> Result<BoxStream<'a, Result<LoadedIncident, Error>>, Error> {
+    let filter = Filter { services, since: Some(range.start), until: Some(range.end), ..Filter::default() };
+    let archived = archive.rows(&filter, Sort::default(), INCIDENTS_MAX + 1).await?;
+    let live = state.incidents.values().filter(|it| {
         range.contains(it.created_at) && (filter.services.is_empty() || filter.services.contains(&it.service))
     });
     let numbers: BTreeSet<_> = archived.iter().map(|it| it.number).chain(live.map(|it| it.number)).collect();
@@ -55,7 +61,8 @@ pub(crate) async fn incidents(
             "more than {INCIDENTS_MAX} incidents: choose a shorter time, or fewer services"
         )));
     }
-    let read = stream::iter(numbers).map(move |number| cx.find_number(number)).buffered(READS);
+    let read =
+        stream::iter(numbers).map(move |number| LoadedIncident::find(state, archive, number)).buffered(READS);
     let found = read.try_filter_map(|found| async move {
         // Those in the state are there at once, and other requests must not wait for all of them.
         tokio::task::yield_now().await;
@@ -64,8 +71,8 @@ pub(crate) async fn incidents(
     Ok(found.boxed())
 }
 
-pub(crate) fn service_name(cx: &RequestContext, found: &LoadedIncident) -> Arc<str> {
+pub(crate) fn service_name(state: &State, found: &LoadedIncident) -> Arc<str> {
     let id = found.incident().service;
-    let name = cx.state.services.get(&id).map(|it| &it.name).or(found.closed().map(|it| &it.service_name));
+    let name = state.services.get(&id).map(|it| &it.name).or(found.closed().map(|it| &it.service_name));
     name.cloned().unwrap_or_else(|| id.to_string().into())
 }

@@ -27,6 +27,8 @@ use std::sync::Arc;
 use pd_domain::access::Access::{Observe, Respond};
 use pd_domain::id::{IncidentNumber, LongId};
 use pd_domain::incident::{ClosedIncident, Incident};
+use pd_domain::incidents::state::State;
+use pd_store::archive::Archive;
 use pd_wire::rest::envelope::Page;
 use pd_wire::rest::incident as wire;
 
@@ -106,6 +108,17 @@ pub(crate) enum LoadedIncident {
 }
 
 impl LoadedIncident {
+    async fn find(
+        state: &State,
+        archive: &dyn Archive,
+        number: IncidentNumber,
+    ) -> Result<Option<Self>, Error> {
+        if let Some(incident) = state.incidents.get(&number) {
+            return Ok(Some(Self::Live(incident.clone())));
+        }
+        Ok(archive.get(number).await?.map(|closed| Self::Archived(Box::new(closed))))
+    }
+
     pub(crate) fn incident(&self) -> &Incident {
         match self {
             Self::Live(incident) => incident,
@@ -153,10 +166,7 @@ impl RequestContext {
     }
 
     pub(crate) async fn find_number(&self, number: IncidentNumber) -> Result<Option<LoadedIncident>, Error> {
-        if let Some(incident) = self.state.incidents.get(&number) {
-            return Ok(Some(LoadedIncident::Live(incident.clone())));
-        }
-        Ok(self.deps().archive.get(number).await?.map(|closed| LoadedIncident::Archived(Box::new(closed))))
+        LoadedIncident::find(&self.state, &*self.deps().archive, number).await
     }
 
     /// An incident that can still be changed.

@@ -21,3 +21,4 @@ pub(crate) mod schedules;
 pub(crate) mod team_channels;
 pub(crate) mod teams;
 pub(crate) mod users;
+pub(crate) mod weekly_report;

@@ -4,13 +4,16 @@ use axum::extract::Path;
 use pd_domain::access::Access::{Administer, Observe};
 use pd_domain::command::Operation;
 use pd_domain::format::DAILY_LIFE;
+use pd_domain::id::ObjectId;
+use pd_domain::subscription::{Scope, Subscription, Topic};
 use pd_domain::user::{Preferences, User};
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::preferences as wire;
+use pd_wire::rest::reference::Reference;
 
 use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
-use crate::rest::error::Reply;
+use crate::rest::error::{Error, Reply};
 use crate::rest::reply;
 use crate::routes::{Routes, SelfService};
 
@@ -22,8 +25,22 @@ pub(crate) fn routes() -> Routes {
 }
 
 async fn get(cx: RequestContext, Path(id): Path<String>) -> Reply {
-    let preferences = &cx.object::<User>(&id)?.preferences;
-    reply::one(wire::Preferences { mute_shift_notices: preferences.mutes_shift_notices })
+    let (user, view) = (cx.object::<User>(&id)?, cx.view()?);
+    let subscriptions =
+        user.preferences.subscriptions.iter().filter(|it| it.scope.exists(&cx.state)).map(|it| {
+            let (service, team) = match it.scope {
+                Scope::All => (None, None),
+                Scope::Service(id) => (Some(view.reference(id)), None),
+                Scope::Team(id) => (None, Some(view.reference(id))),
+            };
+            let to = match it.topic {
+                Topic::StatusUpdates => wire::Topic::StatusUpdates,
+                Topic::WeeklyReport => wire::Topic::WeeklyReport,
+            };
+            wire::Subscription { to, service, team }
+        });
+    let mute_shift_notices = user.preferences.mutes_shift_notices;
+    reply::one(wire::Preferences { mute_shift_notices, subscriptions: subscriptions.collect() })
 }
 
 async fn replace(
@@ -32,7 +49,27 @@ async fn replace(
     Body(One(new)): Body<One<wire::Preferences>>,
 ) -> Reply {
     cx.require_format(DAILY_LIFE)?;
-    let preferences = Preferences { mutes_shift_notices: new.mute_shift_notices };
+    let subscriptions = new.subscriptions.iter().map(subscription).collect::<Result<_, _>>()?;
+    let preferences = Preferences { mutes_shift_notices: new.mute_shift_notices, subscriptions };
     cx.submit(Operation::SetPreferences { user: cx.object::<User>(&id)?.id, preferences }, Some(&id)).await?;
     get(cx, Path(id)).await
+}
+
+fn subscription(wanted: &wire::Subscription) -> Result<Subscription, Error> {
+    let id = |object: &Reference| {
+        object.id.parse::<ObjectId>().map_err(|error| Error::invalid(format!("subscriptions: {error}")))
+    };
+    let scope = match (&wanted.service, &wanted.team) {
+        (None, None) => Scope::All,
+        (Some(service), None) => Scope::Service(id(service)?.into()),
+        (None, Some(team)) => Scope::Team(id(team)?.into()),
+        (Some(_), Some(_)) => {
+            return Err(Error::invalid("subscriptions: give `service` or `team`, not both"));
+        }
+    };
+    let topic = match wanted.to {
+        wire::Topic::StatusUpdates => Topic::StatusUpdates,
+        wire::Topic::WeeklyReport => Topic::WeeklyReport,
+    };
+    Ok(Subscription { topic, scope })
 }

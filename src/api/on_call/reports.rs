@@ -173,7 +173,7 @@ async fn services(cx: RequestContext) -> Reply {
     let (mut report, mut incidents) =
         (Services::default(), history::incidents(&cx, history::range(&cx)?).await?);
     while let Some(found) = incidents.try_next().await? {
-        report.add(history::service_name(&cx, &found), found.incident());
+        report.add(history::service_name(&cx.state, &found), found.incident());
     }
     let seconds = |times: &mut [Duration], percent| percentile(times, percent).map(|time| time.as_secs());
     let rows = report.0.into_iter().map(|(name, mut response)| ServiceRow {
@@ -195,7 +195,7 @@ async fn noise(cx: RequestContext) -> Reply {
     let (mut report, mut incidents) =
         (Noise::default(), history::incidents(&cx, history::range(&cx)?).await?);
     while let Some(found) = incidents.try_next().await? {
-        report.add(history::service_name(&cx, &found), found.incident());
+        report.add(history::service_name(&cx.state, &found), found.incident());
     }
     let mut alerts: Vec<_> = report.0.into_iter().collect();
     alerts.sort_by_key(|(_, it)| Reverse((it.pages, it.incidents)));

@@ -18,6 +18,7 @@ pub(crate) mod resolve;
 pub(crate) mod responder;
 pub(crate) mod show;
 pub(crate) mod snooze;
+mod subscriptions;
 pub(crate) mod trigger;
 pub(crate) mod tui;
 pub(crate) mod unack;

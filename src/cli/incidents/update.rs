@@ -7,6 +7,7 @@ use pd_wire::rest::status_update::{StatusUpdate, StatusUpdateCreate, Subscriber,
 use serde::de::IgnoredAny;
 use serde_json::json;
 
+use super::subscriptions;
 use super::view;
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
@@ -61,17 +62,26 @@ pub(crate) async fn update(session: &mut Session, args: Update) -> anyhow::Resul
 const SUBSCRIBE: &str = "\
 Examples:
   $ pd subscribe 12 --user boss@example.org
-  $ pd subscribe 12 --user boss@example.org --remove";
+  $ pd subscribe 12 --user boss@example.org --remove
 
-/// Subscribe users to status updates
+  From now on, for all incidents of a service or a team:
+  $ pd subscribe --service shop --user support@example.org
+
+  The weekly report by mail, and what you subscribe to:
+  $ pd subscribe --report --team platform
+  $ pd subscribe --list";
+
+/// Subscribe to status updates or the weekly report
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = SUBSCRIBE)]
 pub(crate) struct Subscribe {
     /// Its number, id or dedup key
-    #[arg(value_name = "INCIDENT")]
-    incident: String,
+    #[arg(value_name = "INCIDENT", required_unless_present = "Standing", conflicts_with = "Standing")]
+    incident: Option<String>,
+    #[command(flatten)]
+    standing: subscriptions::Standing,
     /// A user, by name, e-mail address or id, or `me`; may be given several times
-    #[arg(long, value_name = "USER", required = true)]
+    #[arg(long, value_name = "USER", default_value = "me")]
     user: Vec<String>,
     /// Unsubscribe instead
     #[arg(long)]
@@ -83,7 +93,10 @@ pub(crate) struct Subscribe {
 pub(crate) async fn subscribe(session: &mut Session, args: Subscribe) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let users = lookup::ids(&client, Kind::User, &args.user).await?;
-    let incident = find_incident(&client, args.incident).await?;
+    let Some(incident) = args.incident else {
+        return args.standing.run(session, &client, &users, args.remove, args.dry).await;
+    };
+    let incident = find_incident(&client, incident).await?;
     let subscriber = |id| Subscriber { subscriber_id: id, subscriber_type: "user".to_owned(), summary: None };
     let (part, name, verb, to) = if args.remove {
         ("unsubscribe", "deleted_count", "unsubscribe", "from")

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pd_base::fields::is_default;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -41,6 +42,7 @@ use crate::sealed::Sealed;
 use crate::sender_order::Mark;
 use crate::service::{Integration, Service};
 use crate::shift_notice::ShiftWatch;
+use crate::subscription::WeeklyReport;
 use crate::support_hours::UrgencyChange;
 use crate::team::Team;
 use crate::token::Token;
@@ -395,6 +397,9 @@ pub enum Fact {
         /// May be empty.
         subject: Arc<str>,
         message: Arc<str>,
+        /// Number of further users who get it by a standing subscription. From format 6 on.
+        #[serde(default, skip_serializing_if = "is_default")]
+        standing: u32,
         at: Timestamp,
     },
     /// A level of the policy was entered. The pages follow in `UserPaged`.
@@ -721,6 +726,11 @@ pub enum Fact {
     },
     /// From format 6 on.
     ActivityRecorded(Box<Activity>),
+    /// From format 6 on.
+    WeekReported {
+        user: UserId,
+        report: Arc<WeeklyReport>,
+    },
     /// From format 6 on.
     HandoffNoteSet {
         schedule: ScheduleId,

@@ -34,6 +34,7 @@ use crate::schedule::{Calendar, Feed, Schedule, Span};
 use crate::sender_order::Mark;
 use crate::service::Service;
 use crate::shift_notice::ShiftWatch;
+use crate::subscription::WeeklyReport;
 use crate::team::Team;
 use crate::token::Token;
 use crate::unapplied::Unapplied;
@@ -134,6 +135,8 @@ pub enum Record {
     Lapse(Lapse),
     TokenUsed(TokenId, Timestamp),
     /// From format 6 on.
+    WeeklyReport(UserId, Arc<WeeklyReport>),
+    /// From format 6 on.
     HandoffNote(ScheduleId, Arc<HandoffNote>),
     /// From format 6 on.
     CoverRequest(Arc<CoverRequest>),
@@ -208,6 +211,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(state.ledger.accepted.iter().map(|(hour, count)| Record::Accepted(*hour, *count)))
         .chain(state.ledger.lapses.iter().cloned().map(Record::Lapse))
         .chain(state.ledger.token_uses.iter().map(|(token, at)| Record::TokenUsed(*token, *at)))
+        .chain(state.weekly_reports.iter().map(|(user, it)| Record::WeeklyReport(*user, Arc::clone(it))))
         .chain(state.handoff_notes.iter().map(|(id, note)| Record::HandoffNote(*id, Arc::clone(note))))
         .chain(state.cover_requests.values().cloned().map(Record::CoverRequest))
 }
@@ -365,6 +369,7 @@ fn insert_record(state: &mut State, record: Record) {
         Record::TokenUsed(token, at) => _ = state.ledger.token_uses.insert(token, at),
         Record::CoverRequest(request) => _ = state.cover_requests.insert(request.number, request),
         Record::HandoffNote(id, note) => _ = state.handoff_notes.insert(id, note),
+        Record::WeeklyReport(user, report) => _ = state.weekly_reports.insert(user, report),
         Record::Audited(change) => {
             state.audit_total = change.number;
             state.audit.push_back(change);

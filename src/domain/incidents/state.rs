@@ -38,6 +38,7 @@ use crate::sender_order::Marks;
 use crate::service::{Integration, RoutingKey, Service};
 use crate::shift_notice::ShiftWatch;
 use crate::subscriber::Subscriber;
+use crate::subscription::WeeklyReport;
 use crate::team::Team;
 use crate::team_channel::TeamChannel;
 use crate::token::Token;
@@ -161,6 +162,8 @@ pub struct State {
     pub cover_requests: OrdMap<u32, Arc<CoverRequest>>,
     /// The latest of each schedule.
     pub handoff_notes: OrdMap<ScheduleId, Arc<HandoffNote>>,
+    /// The latest that each user was sent.
+    pub weekly_reports: OrdMap<UserId, Arc<WeeklyReport>>,
 }
 
 /// An object of a kind that has no facts and operations of its own, but shares those that carry this.

@@ -106,6 +106,9 @@ impl Server {
         tokio::spawn(pd_api::stream::Hub::new(deps.clone(), joins).run(self.serving.clone()));
         self.start_polling(&deps);
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(pd_api::read_calendars(deps.clone())));
+        tokio::spawn(
+            self.serving.clone().run_until_cancelled_owned(pd_api::send_weekly_reports(deps.clone())),
+        );
         let rest = loading_gate::once_loaded(pd_api::router(deps), self.incidents.status.clone());
         let ids = Arc::clone(&self.world.ids);
         let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);

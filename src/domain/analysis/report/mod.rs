@@ -4,6 +4,7 @@ mod noise;
 mod people;
 pub mod promise;
 mod services;
+mod week;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use std::time::Duration;
 pub use self::noise::Noise;
 pub use self::people::{Night, People};
 pub use self::services::{Services, percentile};
+pub use self::week::Week;
 use pd_base::time::Timestamp;
 
 use crate::id::UserId;

@@ -159,6 +159,12 @@ pub(super) fn telephone_methods(user: &User) -> Vec<ContactMethodId> {
     others.filter(|id| steps.iter().any(|step| step.contact.id == *id)).collect()
 }
 
+/// The user's own mail address, or else their first.
+pub(super) fn mail_method(user: &User) -> Option<ContactMethodId> {
+    let mail = user.contact_methods.iter().filter(|it| it.channel == Channel::Email);
+    mail.min_by_key(|it| it.address.fingerprint != user.email.fingerprint).map(|it| it.id)
+}
+
 fn written_methods(user: &User) -> impl Iterator<Item = &ContactMethod> {
     user.contact_methods.iter().filter(|it| !it.channel.spec().rings && it.health.opted_out_at().is_none())
 }

@@ -78,6 +78,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::HandoffNoteSet { schedule, ref note } => {
             config::set_handoff_note(state, schedule, note.clone())
         }
+        Fact::WeekReported { user, ref report } => _ = state.weekly_reports.insert(user, Arc::clone(report)),
         Fact::LinksRevoked { at } => state.links_revoked_at = at,
         Fact::DoorOpened { door, process, at } => {
             state.doors.insert(door, Door { process, opened_at: at });
@@ -116,6 +117,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             state.users.remove(&id);
             state.last_actions.remove(&id);
             state.conversations.remove_user(id);
+            state.weekly_reports.remove(&id);
             config::remove_from_teams(state, id.object_id());
         }
         Fact::ContactMethodSet { user, ref method } => {
@@ -430,9 +432,10 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::LinkRemoved { number, entry, by, at } => change(state, number, at, |incident| {
             replace(incident, entry, LogEntryKind::LinkRemoved { removed: LastActor { by, at } });
         }),
-        Fact::StatusUpdated { number, by, ref subject, ref message, at } => {
+        Fact::StatusUpdated { number, by, ref subject, ref message, standing, at } => {
             change(state, number, at, |incident| {
-                let subscribers = u32::try_from(incident.subscribers.len()).unwrap_or(u32::MAX);
+                let subscribers =
+                    u32::try_from(incident.subscribers.len()).unwrap_or(u32::MAX).saturating_add(standing);
                 let (subject, message) = (subject.clone(), message.clone());
                 write(incident, at, by, LogEntryKind::StatusUpdated { subject, message, subscribers });
             });

@@ -1,6 +1,7 @@
 //! Writes notices, by the latest state and in the reader's time zone.
 
 mod shifts;
+mod weekly_report;
 
 use std::sync::Arc;
 
@@ -30,6 +31,7 @@ impl Writer<'_> {
             Notice::ShiftLost(shift) => self.shift_lost(shift),
             Notice::CalendarUnread(id) => self.calendar_unread(id),
             Notice::CoverAsked(number) => self.cover_asked(number),
+            Notice::WeeklyReport => self.weekly_report(),
             Notice::Handoff { schedule, at } => self.handoff(schedule, at),
         })
     }

@@ -23,6 +23,7 @@ mod notification_rule;
 mod object;
 mod overrides;
 mod policy;
+mod preferences;
 mod rating;
 mod responders;
 mod rules;
@@ -277,7 +278,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         }
         Operation::ChangePoll { provider, change } => answer::change_poll(draft, provider, change),
         Operation::RecordActivity(activity) => record_activity(draft, activity),
-        Operation::SetPreferences { user, preferences } => user::set_preferences(draft, *user, preferences),
+        Operation::SetPreferences { user, preferences } => preferences::set(draft, *user, preferences),
         Operation::ImportOverride { schedule, new } => {
             check::format(draft, format::DAILY_LIFE)?;
             undo_override::create(draft, user, *schedule, new)
@@ -297,6 +298,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         }
         Operation::WithdrawCover { number } => cover::withdraw(draft, *number),
         Operation::LeaveHandoffNote { schedule, text } => schedule::leave_note(draft, by, *schedule, text),
+        Operation::ReportWeek { user, report } => preferences::report_week(draft, *user, report),
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
 }

@@ -12,6 +12,7 @@ use crate::incidents::decide::{escalation, page};
 use crate::incidents::fact::Fact;
 use crate::purpose::Purpose;
 use crate::responder::Reply;
+use crate::subscription::Topic;
 use crate::user::User;
 
 /// Maximum number of responders of an incident.
@@ -182,8 +183,14 @@ pub(super) fn update_status(
     errors.into_invalid()?;
     let entry = incident.log_entries_total();
     let (subject, message) = (subject.clone(), message.clone());
-    draft.emit(Fact::StatusUpdated { number, by, subject, message, at: draft.now });
-    for user in &incident.subscribers {
+    let watches = |user: &&Arc<User>| {
+        let is_new = !incident.subscribers.contains(&user.id) && by.user() != Some(user.id);
+        is_new && user.subscribes_to(Topic::StatusUpdates, &draft.state, &incident)
+    };
+    let watchers: Vec<UserId> = draft.state.users.values().filter(watches).map(|user| user.id).collect();
+    let standing = u32::try_from(watchers.len()).unwrap_or(u32::MAX);
+    draft.emit(Fact::StatusUpdated { number, by, subject, message, standing, at: draft.now });
+    for user in incident.subscribers.iter().chain(&watchers) {
         page::page_user(draft, number, *user, Purpose::StatusUpdate { entry });
     }
     Ok(CommandOutput::Entry(number, entry))

@@ -119,20 +119,6 @@ fn check_fields(draft: &Draft, id: Option<UserId>, change: &UserChange) -> Resul
     errors.into_invalid()
 }
 
-pub(super) fn set_preferences(
-    draft: &mut Draft,
-    id: UserId,
-    preferences: &Preferences,
-) -> Result<CommandOutput, Rejection> {
-    check::format(draft, crate::format::DAILY_LIFE)?;
-    let old = check::find::<User>(draft, id)?;
-    let new = User { preferences: preferences.clone(), ..(*old).clone() };
-    if new != *old {
-        draft.emit(Fact::UserUpdated(Box::new(new)));
-    }
-    Ok(CommandOutput::Changed)
-}
-
 pub(super) fn choose_last_resort(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
     check::format(draft, crate::format::PRODUCTION)?;
     check::find::<User>(draft, user)?;

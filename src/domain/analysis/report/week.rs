@@ -1,0 +1,70 @@
+//! Adds the incidents of a week up for its report.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
+
+use super::{Noise, Services, interruptions, pages, percentile};
+use crate::event::ellipsis;
+use crate::id::UserId;
+use crate::incident::Incident;
+use crate::incidents::state::State;
+use crate::schedule::Span;
+use crate::subscription::{PersonWeek, ServiceWeek, WeeklyReport};
+
+const ROWS_MAX: usize = 10;
+const REPEATED_MAX: usize = 5;
+const NAME_CHARS_MAX: usize = 80;
+
+#[derive(Debug, Default)]
+pub struct Week {
+    services: Services,
+    noise: Noise,
+    pages: BTreeMap<UserId, Vec<Timestamp>>,
+}
+
+impl Week {
+    /// Takes incidents in the order in which they were opened.
+    pub fn add(&mut self, service: Arc<str>, incident: &Incident) {
+        self.services.add(service.clone(), incident);
+        self.noise.add(service, incident);
+        for (user, at) in pages(incident) {
+            self.pages.entry(user).or_default().push(at);
+        }
+    }
+
+    pub fn report(self, state: &State, week: Span) -> WeeklyReport {
+        let incidents = self.services.0.values().map(|it| it.incidents).sum();
+        let services = self.services.0.into_iter().map(|(name, mut it)| ServiceWeek {
+            name: ellipsis(&name, NAME_CHARS_MAX),
+            incidents: it.incidents,
+            median_to_acknowledge: percentile(&mut it.to_acknowledge, 50),
+            median_to_resolve: percentile(&mut it.to_resolve, 50),
+        });
+        let people = self.pages.into_iter().map(|(user, pages)| {
+            let zone = state.users.get(&user).map_or_else(Zone::utc, |it| Zone::named_or_utc(&it.time_zone));
+            let times = interruptions(pages);
+            let at_night = times.iter().filter(|at| !(6..22).contains(&zone.civil(**at).hour())).count();
+            PersonWeek { user, interruptions: times.len(), at_night }
+        });
+        let repeated = self.noise.0.into_values().filter(|it| it.incidents > 1);
+        let repeated = repeated.map(|it| (ellipsis(&it.title, NAME_CHARS_MAX), it.incidents));
+        WeeklyReport {
+            week,
+            incidents,
+            services: largest(services, ROWS_MAX, |it| it.incidents),
+            people: largest(people, ROWS_MAX, |it| it.interruptions),
+            repeated: largest(repeated, REPEATED_MAX, |it| it.1),
+        }
+    }
+}
+
+fn largest<T, K: Ord>(rows: impl Iterator<Item = T>, count: usize, size: impl Fn(&T) -> K) -> Vec<T> {
+    let mut rows = Vec::from_iter(rows);
+    rows.sort_by_key(|row| Reverse(size(row)));
+    rows.truncate(count);
+    rows
+}

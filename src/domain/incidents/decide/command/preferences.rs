@@ -1,0 +1,65 @@
+//! Commands about what users are told besides pages.
+
+use std::sync::Arc;
+
+use super::check::{self, Errors};
+use crate::command::{CommandOutput, Rejection};
+use crate::format::DAILY_LIFE;
+use crate::id::UserId;
+use crate::incidents::decide::draft::Draft;
+use crate::incidents::decide::page;
+use crate::incidents::fact::Fact;
+use crate::notice::Notice;
+use crate::subscription::{Topic, WeeklyReport};
+use crate::user::{Preferences, User};
+
+const SUBSCRIPTIONS_MAX: usize = 100;
+/// Users who subscribe to status updates, so that the messages of one fit into a journal entry.
+const WATCHERS_MAX: usize = 500;
+
+pub(super) fn set(
+    draft: &mut Draft,
+    id: UserId,
+    preferences: &Preferences,
+) -> Result<CommandOutput, Rejection> {
+    check::format(draft, DAILY_LIFE)?;
+    let old = check::find::<User>(draft, id)?;
+    let mut new = User { preferences: preferences.clone(), ..(*old).clone() };
+    new.preferences.subscriptions.sort();
+    new.preferences.subscriptions.dedup();
+    let (subscriptions, mut errors) = (&new.preferences.subscriptions, Errors::default());
+    errors.unless(subscriptions.len() <= SUBSCRIPTIONS_MAX, || {
+        format!("a user has at most {SUBSCRIPTIONS_MAX} subscriptions")
+    });
+    errors.unless(subscriptions.iter().all(|it| it.scope.exists(&draft.state)), || {
+        "a subscription names a service or team that does not exist".to_owned()
+    });
+    let has = |user: &User, topic| user.scopes(topic).next().is_some();
+    let watchers =
+        || draft.state.users.values().filter(|it| it.id != id && has(it, Topic::StatusUpdates)).count();
+    errors.unless(!has(&new, Topic::StatusUpdates) || watchers() < WATCHERS_MAX, || {
+        format!("{WATCHERS_MAX} users subscribe to status updates already: use a mailing list")
+    });
+    errors.unless(!has(&new, Topic::WeeklyReport) || page::mail_method(&new).is_some(), || {
+        format!("the weekly report comes by mail, and {} has no such contact method: add one first", new.name)
+    });
+    errors.into_invalid()?;
+    if new != *old {
+        draft.emit(Fact::UserUpdated(Box::new(new)));
+    }
+    Ok(CommandOutput::Changed)
+}
+
+/// Every process submits the report; the first counts.
+pub(super) fn report_week(
+    draft: &mut Draft,
+    id: UserId,
+    report: &Arc<WeeklyReport>,
+) -> Result<CommandOutput, Rejection> {
+    let user = check::find::<User>(draft, id)?;
+    if user.week_to_report(&draft.state, draft.now) == Some(report.week) {
+        draft.emit(Fact::WeekReported { user: id, report: Arc::clone(report) });
+        page::send_notice(draft, &user, Notice::WeeklyReport, page::mail_method(&user).as_slice());
+    }
+    Ok(CommandOutput::Changed)
+}

@@ -1,0 +1,65 @@
+//! The weekly report as a mail.
+
+use std::time::Duration;
+
+use pd_base::details::one_line;
+use pd_domain::subscription::WeeklyReport;
+use pd_domain::user::User;
+
+use super::Writer;
+use crate::notify::transport::NoticeText;
+
+impl Writer<'_> {
+    pub(super) fn weekly_report(&self) -> NoticeText {
+        let report = self.to.recipient.user().and_then(|user| self.state.weekly_reports.get(&user));
+        let Some(WeeklyReport { week, incidents, services, people, repeated }) = report.map(|it| &**it)
+        else {
+            return NoticeText { headline: "The weekly report is gone".to_owned(), ..NoticeText::default() };
+        };
+        let services = services.iter().map(|it| {
+            let median = |what, time: Option<Duration>| {
+                time.map(|time| format!(", {what} after {}", length(time))).unwrap_or_default()
+            };
+            let times =
+                median("acknowledged", it.median_to_acknowledge) + &median("resolved", it.median_to_resolve);
+            format!("{}: {}{times}", it.name, counted(it.incidents, "incident"))
+        });
+        let people = people.iter().map(|it| {
+            format!(
+                "{}: {}, {} at night",
+                self.name::<User>(it.user),
+                counted(it.interruptions as u64, "interruption"),
+                it.at_night
+            )
+        });
+        let repeated = repeated.iter().map(|(title, count)| format!("{count} times: {title}"));
+        let mut lines = section("The busiest services, with median times", services);
+        lines.extend(section("Who was interrupted most", people));
+        lines.extend(section("Alerts that came again and again", repeated));
+        lines.push("`pd report` has more. To end this mail: pd subscribe --report --remove".to_owned());
+        let monday = self.to.zone.civil(week.start).strftime("%-d %B");
+        NoticeText {
+            headline: format!("The week of {monday}: {}", counted(*incidents, "incident")),
+            lines,
+            url: None,
+        }
+    }
+}
+
+/// Nothing without rows.
+fn section(heading: &str, rows: impl Iterator<Item = String>) -> Vec<String> {
+    let rows: Vec<_> = rows.map(|row| format!("- {}", one_line(&row))).collect();
+    if rows.is_empty() { rows } else { [vec![heading.to_owned()], rows, vec![String::new()]].concat() }
+}
+
+fn counted(count: u64, what: &str) -> String {
+    if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
+}
+
+fn length(time: Duration) -> String {
+    match time.as_secs() {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds @ ..7_200 => format!("{} min", seconds / 60),
+        seconds => format!("{} h", seconds / 3_600),
+    }
+}
