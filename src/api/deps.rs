@@ -69,6 +69,7 @@ pub struct Deps {
     pub mail_relays: Arc<dyn MailRelays>,
     pub previews: Arc<dyn MessagePreviews>,
     pub answers: Intake,
+    pub oidc: Option<Arc<crate::sign_in::oidc::Provider>>,
     /// Reads calendars.
     pub downloads: pd_channels::receivers::Downloads,
     /// Providers that pass on what people answered.

@@ -21,6 +21,7 @@ mod rest;
 pub mod routes;
 mod server;
 mod services;
+pub mod sign_in;
 pub mod stream;
 mod view;
 
@@ -73,6 +74,8 @@ pub fn router(deps: Deps) -> Router {
         computing: Computing::new(Arc::clone(&deps.clock)),
         deps,
         routes: routes.table,
+        pages: sign_in::pages().table,
+        sign_in_limits: sign_in::Limits::default(),
         rate_limit: limit,
         invalid_links: RateLimit::new(Some(answers::page::INVALID_PER_MINUTE)),
         oncall_cache,
@@ -82,6 +85,7 @@ pub fn router(deps: Deps) -> Router {
     let authenticated = routes.router.route_layer(from_fn_with_state(api.clone(), auth::authorize));
     Router::new()
         .merge(authenticated)
+        .merge(sign_in::router(&api))
         .route("/health", get(status::health))
         .route("/metrics", get(status::metrics))
         .route("/i/{number}", get(incident_page::page))
@@ -143,6 +147,7 @@ fn routes_with_token() -> Routes {
         tokens::routes(),
         undo::routes(),
         users::routes(),
+        sign_in::sessions::routes(),
         on_call::handoff::routes(),
         on_call::cover::routes(),
         on_call::absences::routes(),
@@ -167,7 +172,7 @@ async fn name_request(Extract(api): Extract<Arc<Api>>, request: Request, next: N
 fn redacted_path(request: &Request) -> &str {
     let path = request.uri().path();
     match request.extensions().get::<MatchedPath>().map(MatchedPath::as_str) {
-        Some(route @ (FEED | ANSWER | COVER)) => route,
+        Some(route @ (FEED | ANSWER | COVER | sign_in::LINK)) => route,
         Some(_) => path,
         None => "(unknown)",
     }

@@ -123,6 +123,11 @@ pub fn table() -> Vec<Route> {
     super::routes_with_token().table
 }
 
+/// All pages that need a session instead.
+pub fn page_table() -> Vec<Route> {
+    super::sign_in::pages().table
+}
+
 /// A route that is not in the table is for administrators.
 pub(super) fn find(table: &[Route], method: &Method, path: &str) -> Route {
     let method = if *method == Method::HEAD { &Method::GET } else { method };

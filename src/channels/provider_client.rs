@@ -118,7 +118,9 @@ impl ProviderClient {
 }
 
 /// A secret from its own file, without white space around it.
-pub(super) fn read_secret(path: &Path) -> Result<String, String> {
+/// # Errors
+/// The file cannot be read, or is empty.
+pub fn read_secret(path: &Path) -> Result<String, String> {
     let text =
         encoding::read_file(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
     match text.trim() {

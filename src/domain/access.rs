@@ -87,9 +87,9 @@ pub struct Administrator<'a> {
 }
 
 /// The owner or admin whose tokens stay valid longest; `None`: no user can administer. Account tokens do not count:
-/// they belong to programs.
+/// they belong to programs. Nor do sessions, which end by themselves.
 pub fn last_administrator(state: &State, now: Timestamp) -> Option<Administrator<'_>> {
-    let administrators = state.tokens.values().filter_map(|token| {
+    let administrators = state.tokens.values().filter(|token| token.session.is_none()).filter_map(|token| {
         let user = state.users.get(&token.user?)?;
         let until = token.expires_at.unwrap_or(Timestamp::MAX);
         let works = until > now && Access::of_token(token, Some(user)) == Access::Administer;

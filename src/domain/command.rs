@@ -37,6 +37,7 @@ use super::schedule::Span;
 use super::schedule::changes::{CalendarChange, NewFeed, NewOverride, ScheduleChange};
 use super::sealed::{Sealed, SealedKey};
 use super::service::{Grouping, IntegrationSetup, RoutingKey, UrgencyRule};
+use super::sign_in::{CodeKind, NewSession, Proof, ProviderSignIn};
 use super::subscription::WeeklyReport;
 use super::support_hours::{ScheduledAction, SupportHours};
 use super::team::TeamChange;
@@ -475,6 +476,24 @@ pub enum Operation {
         user: UserId,
         report: Arc<WeeklyReport>,
     },
+    /// Create a code for signing in, and send it if its kind says so.
+    IssueCode {
+        user: UserId,
+        nonce: u64,
+        kind: CodeKind,
+    },
+    /// Somebody has typed a wrong code for this user.
+    CountWrongCode {
+        user: UserId,
+    },
+    /// Use a code up for a session.
+    SignInByCode {
+        user: UserId,
+        nonce: u64,
+        proof: Proof,
+        session: NewSession,
+    },
+    SignInByProvider(Box<ProviderSignIn>),
     /// Create an override that its user knows of from another system, and is not told of.
     ImportOverride {
         schedule: ScheduleId,

@@ -45,6 +45,7 @@ pub mod sealed;
 pub mod sender_order;
 pub mod service;
 pub mod shift_notice;
+pub mod sign_in;
 pub mod subscriber;
 pub mod subscription;
 pub mod support_hours;

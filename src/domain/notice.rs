@@ -17,6 +17,14 @@ pub enum Notice {
     CoverAsked(u32),
     /// The state has the user's latest.
     WeeklyReport,
+    /// The code with this nonce.
+    SignInCode(u64),
+    Invitation {
+        nonce: u64,
+        by: Option<UserId>,
+    },
+    /// Somebody has used up the tries of the user's code.
+    CodeGuessed,
     /// The user's shift has started, and something is handed over.
     Handoff {
         schedule: ScheduleId,

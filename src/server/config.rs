@@ -52,6 +52,8 @@ pub struct Config {
     pub backup: Option<Backup>,
     /// Whether users who are on call together see each other's contact data.
     pub on_call_contacts: bool,
+    /// The identity provider.
+    pub oidc: Option<pd_api::sign_in::oidc::Settings>,
 }
 
 /// Mail that comes in.
@@ -202,6 +204,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
     let mut privacy = top.section("privacy");
     let on_call_contacts = privacy.boolean("on_call_contacts").unwrap_or(false);
     privacy.finish();
+    let oidc = pd_api::sign_in::oidc::Settings::read(&mut top.section("oidc"), public_url.as_ref());
     Config {
         listen,
         public_url,
@@ -221,6 +224,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
         watch,
         backup,
         on_call_contacts,
+        oidc,
     }
 }
 

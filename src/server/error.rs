@@ -39,6 +39,8 @@ pub enum Error {
     ListenForMail { address: SocketAddr, reason: io::Error },
     #[error("cannot take calls: {0}")]
     Calls(String),
+    #[error("cannot use [oidc]: {0}")]
+    Oidc(String),
     #[error("cannot make HTTPS requests: this machine has no root certificates")]
     NoRootCertificates,
     #[error("systemd has passed a socket on {0}, and no configured address has its port")]
@@ -53,6 +55,7 @@ impl Error {
             Self::Tls(_)
                 | Self::Channel(_)
                 | Self::Calls(_)
+                | Self::Oidc(_)
                 | Self::NoRootCertificates
                 | Self::UnwantedSocket(_)
                 | Self::Stores(stores::Error::Mixed { .. } | stores::Error::ClusterFile(_))
@@ -63,7 +66,7 @@ impl Error {
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::ListenForMail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
-            Self::Calls(_) => None,
+            Self::Oidc(_) | Self::Calls(_) => None,
             Self::UnwantedSocket(_) => {
                 Some("give `ListenStream` in the socket's unit the port of `listen`".to_owned())
             }

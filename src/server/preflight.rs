@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
+use pd_api::sign_in::oidc;
 use pd_base::clock::{SharedClock, SystemClock};
 use pd_channels::twilio::incoming::Calls;
 use pd_channels::{Proxy, Transports};
@@ -49,6 +50,7 @@ pub(crate) fn check_config(config: &Config) -> Result<(), Error> {
     stores::check_settings(&config.store)?;
     let clock: SharedClock = Arc::new(SystemClock::new());
     transports(config, &clock)?;
+    identity_provider(config, &clock)?;
     config.deliver.twilio.as_ref().map(Calls::new).transpose().map_err(Error::Calls)?;
     Ok(())
 }
@@ -59,6 +61,17 @@ pub(crate) fn transports(config: &Config, clock: &SharedClock) -> Result<Transpo
         Ok(_) => error.into(),
         Err(_) => Error::NoRootCertificates,
     })
+}
+
+pub(crate) fn identity_provider(
+    config: &Config,
+    clock: &SharedClock,
+) -> Result<Option<Arc<oidc::Provider>>, Error> {
+    let provider = config
+        .oidc
+        .clone()
+        .map(|settings| oidc::Provider::new(settings, &config.deliver.proxy, Arc::clone(clock)));
+    Ok(provider.transpose().map_err(Error::Oidc)?.map(Arc::new))
 }
 
 fn check_data_dir(data: &Path) -> Result<(), data_dir::Error> {

@@ -11,7 +11,7 @@ pub(super) mod cover_page;
 mod intake;
 mod mail;
 pub(super) mod page;
-mod page_content;
+pub(super) mod page_content;
 mod polling;
 mod reply;
 mod ringing;

@@ -225,7 +225,7 @@ pub(super) fn are_too_many(api: &Api, request: &Request) -> bool {
 }
 
 /// Clients with IPv6 have many addresses in one network.
-fn client_group(peer: Option<IpAddr>) -> u64 {
+pub(crate) fn client_group(peer: Option<IpAddr>) -> u64 {
     let network = match peer.map(|peer| peer.to_canonical()) {
         None => 0,
         Some(IpAddr::V4(address)) => u64::from(address.to_bits()),

@@ -62,15 +62,15 @@ struct Others {
 /// A page with one text, and perhaps one button.
 #[derive(Template)]
 #[template(path = "answer_notice.html")]
-pub(super) struct Notice {
-    pub(super) heading: &'static str,
-    pub(super) text: String,
+pub(crate) struct Notice {
+    pub(crate) heading: &'static str,
+    pub(crate) text: String,
     /// Its text, and the fields that it sends.
-    pub(super) button: Option<(&'static str, Vec<(&'static str, String)>)>,
+    pub(crate) button: Option<(&'static str, Vec<(&'static str, String)>)>,
 }
 
 impl Notice {
-    pub(super) fn new(heading: &'static str, text: impl Into<String>) -> Self {
+    pub(crate) fn new(heading: &'static str, text: impl Into<String>) -> Self {
         Self { heading, text: text.into(), button: None }
     }
 

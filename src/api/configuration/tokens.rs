@@ -20,7 +20,7 @@ use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{id_in_path, id_of};
-use crate::rest::listing::Order;
+use crate::rest::listing::{Filter, Order};
 use crate::rest::reply;
 use crate::rest::resource::{Resource, get, list};
 use crate::routes::{Routes, SelfService};
@@ -41,6 +41,11 @@ impl Resource for Token {
     type Shown = wire::Token;
     const ORDER: Order = Order::Age;
     const DELETE: fn(TokenId) -> Operation = |id| Operation::RevokeToken { id };
+
+    /// Sessions have a list of their own.
+    fn filter(_: &RequestContext) -> Result<Filter<'_, Self>, Error> {
+        Ok(Some(Box::new(|token| token.session.is_none())))
+    }
 
     /// Without the secret, which only the answer to the creation has.
     fn show(&self, view: &View<'_>) -> Result<wire::Token, Error> {

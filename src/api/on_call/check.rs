@@ -46,6 +46,7 @@ async fn check(cx: RequestContext) -> Reply {
     let mut unusable = addresses::unusable(&view, &cx.deps().settings.channels);
     unusable.extend(last_resort::only_on_console(&view));
     unusable.extend(crate::calendars::by_url::unread(&view));
+    unusable.extend(crate::sign_in::sessions::not_joined(&view));
     let count = found.len() + unusable.len();
     let problems = found.iter().filter(|finding| finding.is_problem()).count()
         + unusable.iter().filter(|finding| finding.severity == PROBLEM).count();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::extract::Path;
 use pd_domain::access::Access::Administer;
 use pd_domain::command::Operation;
-use pd_domain::id::UserId;
+use pd_domain::id::{ContactMethodId, UserId};
 use pd_domain::user::User;
 use pd_wire::rest::contact_method::Verification;
 use pd_wire::rest::envelope::One;
@@ -85,11 +85,15 @@ impl Limit {
 /// recognises the results.
 async fn test(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
     let user = cx.object::<User>(&id)?;
-    cx.contact_limits().tests.take(user.id, cx.deps().clock.monotonic())?;
     let view = cx.view()?;
     let before = user.contact_methods.iter().map(|method| view.contact_method(&user, method)).collect();
-    cx.submit(Operation::TestContactMethods { user: user.id }, Some(&id)).await?;
+    send_test(&mut cx, &user).await?;
     reply::many(before)
+}
+
+pub(crate) async fn send_test(cx: &mut RequestContext, user: &User) -> Result<(), Error> {
+    cx.contact_limits().tests.take(user.id, cx.deps().clock.monotonic())?;
+    cx.submit(Operation::TestContactMethods { user: user.id }, Some(user.id.as_str())).await.map(drop)
 }
 
 /// Confirms the contact method that got this code.
@@ -99,11 +103,22 @@ async fn verify(
     Body(One(Verification { code })): Body<One<Verification>>,
 ) -> Reply {
     let user = cx.object::<User>(&id)?;
+    let method = confirm(&mut cx, &user, &code).await?;
+    let user = cx.object::<User>(&id)?;
+    let method = user.contact_method(method).ok_or_else(|| Error::not_found("it was removed"))?;
+    reply::one(cx.view()?.contact_method(&user, method))
+}
+
+pub(crate) async fn confirm(
+    cx: &mut RequestContext,
+    user: &User,
+    code: &str,
+) -> Result<ContactMethodId, Error> {
     cx.contact_limits().codes.take(user.id, cx.deps().clock.monotonic())?;
     let (keyring, now) = (&cx.deps().keyring, cx.deps().clock.now());
     let mut unverified = user.contact_methods.iter().filter(|method| method.health.unverified);
     let fits = unverified
-        .find(|method| keyring.accepts_contact_code(method.id, &method.address.fingerprint, &code, now));
+        .find(|method| keyring.accepts_contact_code(method.id, &method.address.fingerprint, code, now));
     let Some(method) = fits else {
         return Err(Error::invalid(format!(
             "code: it is wrong, not for {}, older than 12 hours, or was used already; a test sends another one",
@@ -111,10 +126,12 @@ async fn verify(
         )));
     };
     let address = method.address.fingerprint.clone();
-    cx.submit(Operation::VerifyContactMethod { user: user.id, id: method.id, address }, Some(&id)).await?;
-    let user = cx.object::<User>(&id)?;
-    let method = user.contact_method(method.id).ok_or_else(|| Error::not_found("it was removed"))?;
-    reply::one(cx.view()?.contact_method(&user, method))
+    cx.submit(
+        Operation::VerifyContactMethod { user: user.id, id: method.id, address },
+        Some(user.id.as_str()),
+    )
+    .await?;
+    Ok(method.id)
 }
 
 #[cfg(test)]

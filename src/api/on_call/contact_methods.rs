@@ -50,26 +50,34 @@ async fn create(
     Body(One(new)): Body<One<ContactMethodUpdate>>,
 ) -> Reply {
     let user = cx.object::<User>(&id)?;
+    let method = new_method(&cx, &user, new)?;
+    let made = cx
+        .submit_new(Operation::CreateContactMethod { user: user.id, method }, Some(&id), "contact method")
+        .await?;
+    reply::created(show(&cx, &id, made.as_str())?)
+}
+
+pub(crate) fn new_method(
+    cx: &RequestContext,
+    user: &User,
+    new: ContactMethodUpdate,
+) -> Result<Box<NewContactMethod>, Error> {
     let channel = channel(new.kind.as_deref())?;
     channel.refusal(cx.state.format).map_or(Ok(()), |reason| Err(Error::conflict(reason)))?;
     let reached = address(channel, new.address.as_deref(), new.country_code)?;
-    let secret = new.secret.flatten().map(|secret| cx.seal(&user, &secret)).transpose()?;
-    let method = Box::new(NewContactMethod {
+    let secret = new.secret.flatten().map(|secret| cx.seal(user, &secret)).transpose()?;
+    Ok(Box::new(NewContactMethod {
         channel,
         label: new
             .label
             .filter(|label| !label.is_empty())
             .unwrap_or_else(|| channel.spec().label.to_owned())
             .into(),
-        address: cx.seal(&user, &reached.address)?,
+        address: cx.seal(user, &reached.address)?,
         country_code: reached.country_code,
         send_short_email: new.send_short_email.unwrap_or(false),
         secret,
-    });
-    let made = cx
-        .submit_new(Operation::CreateContactMethod { user: user.id, method }, Some(&id), "contact method")
-        .await?;
-    reply::created(show(&cx, &id, made.as_str())?)
+    }))
 }
 
 async fn update(

@@ -12,7 +12,7 @@ use pd_base::time::Timestamp;
 use pd_domain::access::{Access, last_administrator};
 use pd_domain::id::TokenId;
 use pd_domain::incidents::state::State;
-use pd_domain::token::{Scope, Token};
+use pd_domain::token::{Scope, SessionKind, Token};
 use pd_pipeline::keyring::hex;
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
@@ -102,7 +102,7 @@ pub(crate) fn authenticate(state: &State, headers: &HeaderMap, now: Timestamp) -
         .and_then(token_in_header)
         .ok_or_else(Error::unauthenticated)?;
     find_by_secret(state.tokens.values(), shown, |token| &token.sha256)
-        .filter(|token| token.expires_at.is_none_or(|at| now < at))
+        .filter(|token| token.is_valid(state, now) && token.session != Some(SessionKind::Browser))
         .cloned()
         .ok_or_else(Error::unauthenticated)
 }
@@ -223,6 +223,7 @@ mod tests {
             label: "first token".into(),
             created_at: Timestamp::EPOCH,
             expires_at: None,
+            session: None,
         };
         let error = access_denied(&State::default(), &token, Access::Observe, Timestamp::EPOCH);
         let said = format!("{error:?}");

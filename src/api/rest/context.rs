@@ -33,6 +33,9 @@ const IDEMPOTENCY_KEY_MAX: usize = 255;
 pub(crate) struct Api {
     pub(crate) deps: Deps,
     pub(crate) routes: Vec<Route>,
+    /// Those that need a session.
+    pub(crate) pages: Vec<Route>,
+    pub(crate) sign_in_limits: crate::sign_in::Limits,
     pub(crate) rate_limit: RateLimit,
     /// For invalid links in messages, by groups of client addresses.
     pub(crate) invalid_links: RateLimit<u64>,

@@ -94,6 +94,18 @@ impl Error {
         self.status == StatusCode::BAD_REQUEST
     }
 
+    pub(crate) fn status(&self) -> StatusCode {
+        self.status
+    }
+
+    /// For people.
+    pub(crate) fn text(&self) -> String {
+        match self.retry_after.filter(|_| self.error.errors.is_empty()) {
+            Some(pause) => format!("that was too often; try again in {} s", pause.as_secs() + 1),
+            None => self.error.errors.join("; "),
+        }
+    }
+
     pub(crate) fn into_errors(self) -> Vec<String> {
         self.error.errors
     }

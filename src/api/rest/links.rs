@@ -34,6 +34,11 @@ impl Links {
         Self { api, html, public }
     }
 
+    /// What the URL that the client used begins with.
+    pub(crate) fn base(&self) -> &str {
+        &self.api
+    }
+
     /// The URL of an object in the API: `links.api("services", id)`.
     pub(crate) fn api(&self, collection: &str, id: impl Display) -> String {
         format!("{}/{collection}/{id}", self.api)

@@ -321,7 +321,7 @@ fn read_token() -> anyhow::Result<Secret> {
     Ok(secret)
 }
 
-fn name(text: &str) -> Result<String, String> {
+pub(super) fn name(text: &str) -> Result<String, String> {
     let valid = (1..=63).contains(&text.len())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'));
     let expected = "expected 1 to 63 letters, digits, dots, hyphens or underscores";

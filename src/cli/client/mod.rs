@@ -6,6 +6,7 @@ pub(crate) mod completions;
 pub(crate) mod context;
 pub(crate) mod help;
 pub(crate) mod help_layout;
+pub(crate) mod login;
 pub(crate) mod man;
 pub(crate) mod overview;
 pub(crate) mod spool;

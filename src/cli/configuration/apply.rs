@@ -132,6 +132,15 @@ pub(crate) async fn apply_lines(
     Ok(Exit::Ok)
 }
 
+/// Applies it without a word.
+pub(crate) async fn apply_quietly(
+    client: &Client,
+    lines: Configuration,
+    dry_run: bool,
+) -> anyhow::Result<Plan> {
+    submit(client, PATH, &Files::from_configuration(lines), dry_run, false, None).await
+}
+
 pub(crate) fn print_lines(session: &mut Session, lines: &Configuration) -> anyhow::Result<()> {
     if session.out.is_prose() {
         session.out.text(&format!("\n# The same for `pd apply`:\n{}", super::export::toml_of(lines)?))?;

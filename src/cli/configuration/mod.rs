@@ -5,4 +5,5 @@ pub(crate) mod audit;
 pub(crate) mod export;
 pub(crate) mod import;
 pub(crate) mod key;
+pub(crate) mod sessions;
 pub(crate) mod setup;

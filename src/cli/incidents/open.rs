@@ -69,7 +69,7 @@ fn page_url(incident: &Incident) -> anyhow::Result<&str> {
 }
 
 /// Opens the URL. `false`: there is no browser, or it failed.
-fn open_browser(url: &str) -> bool {
+pub(crate) fn open_browser(url: &str) -> bool {
     let named = env("BROWSER");
     let on_desktop =
         cfg!(target_os = "macos") || env("DISPLAY").is_some() || env("WAYLAND_DISPLAY").is_some();

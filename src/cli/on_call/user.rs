@@ -2,6 +2,7 @@
 
 pub(crate) mod contact;
 pub(crate) mod create;
+mod invite;
 pub(crate) mod last_resort;
 mod reach;
 
@@ -48,6 +49,8 @@ enum Command {
     #[command(mut_arg("name", |name| takes(Kind::User)(name).help(NAME_HELP)))]
     Show(Name),
     Create(create::Create),
+    Invite(invite::Invite),
+    Login(invite::Login),
     /// Add and remove contact methods
     #[command(subcommand)]
     Contact(reach::Contact),
@@ -81,6 +84,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::List(args) => USERS.list(session, args).await,
         Command::Show(args) => USERS.show(session, &args).await,
         Command::Create(args) => create::run(session, args).await,
+        Command::Invite(args) => invite::invite(session, args).await,
+        Command::Login(args) => invite::login(session, args).await,
         Command::Contact(args) => reach::contact(session, args).await,
         Command::Rule(args) => reach::rule(session, args).await,
         Command::Test(args) => contact::test(session, args).await,

@@ -25,7 +25,7 @@ pub(super) const UNSUPPORTED: &[(&str, &str)] = &[
     ("team user", "`pd team show TEAM` lists its members; `pd apply` changes them"),
     ("event change", "`pd change add SUMMARY` records a change"),
     ("auth", "`pd context add NAME --url URL --token-file FILE`, and `pd context list`"),
-    ("login", "`pd context add NAME --url URL --token-file FILE`"),
+    ("login", "`pd login URL`"),
     ("analytics", "`pd report` has hours, times and noise, `pd list --all -o csv` each incident"),
     ("automation", "`pd exec` runs a command and reports its failure"),
     ("bs", "there are no business services; `pd service list` lists services"),

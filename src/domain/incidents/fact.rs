@@ -42,6 +42,7 @@ use crate::sealed::Sealed;
 use crate::sender_order::Mark;
 use crate::service::{Integration, Service};
 use crate::shift_notice::ShiftWatch;
+use crate::sign_in::SignIns;
 use crate::subscription::WeeklyReport;
 use crate::support_hours::UrgencyChange;
 use crate::team::Team;
@@ -726,6 +727,11 @@ pub enum Fact {
     },
     /// From format 6 on.
     ActivityRecorded(Box<Activity>),
+    /// From format 6 on.
+    SignInsChanged {
+        user: UserId,
+        sign_ins: Arc<SignIns>,
+    },
     /// From format 6 on.
     WeekReported {
         user: UserId,

@@ -34,6 +34,7 @@ use crate::schedule::{Calendar, Feed, Schedule, Span};
 use crate::sender_order::Mark;
 use crate::service::Service;
 use crate::shift_notice::ShiftWatch;
+use crate::sign_in::SignIns;
 use crate::subscription::WeeklyReport;
 use crate::team::Team;
 use crate::token::Token;
@@ -135,6 +136,8 @@ pub enum Record {
     Lapse(Lapse),
     TokenUsed(TokenId, Timestamp),
     /// From format 6 on.
+    SignIns(UserId, Arc<SignIns>),
+    /// From format 6 on.
     WeeklyReport(UserId, Arc<WeeklyReport>),
     /// From format 6 on.
     HandoffNote(ScheduleId, Arc<HandoffNote>),
@@ -211,6 +214,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(state.ledger.accepted.iter().map(|(hour, count)| Record::Accepted(*hour, *count)))
         .chain(state.ledger.lapses.iter().cloned().map(Record::Lapse))
         .chain(state.ledger.token_uses.iter().map(|(token, at)| Record::TokenUsed(*token, *at)))
+        .chain(state.sign_ins.iter().map(|(user, it)| Record::SignIns(*user, Arc::clone(it))))
         .chain(state.weekly_reports.iter().map(|(user, it)| Record::WeeklyReport(*user, Arc::clone(it))))
         .chain(state.handoff_notes.iter().map(|(id, note)| Record::HandoffNote(*id, Arc::clone(note))))
         .chain(state.cover_requests.values().cloned().map(Record::CoverRequest))
@@ -370,6 +374,7 @@ fn insert_record(state: &mut State, record: Record) {
         Record::CoverRequest(request) => _ = state.cover_requests.insert(request.number, request),
         Record::HandoffNote(id, note) => _ = state.handoff_notes.insert(id, note),
         Record::WeeklyReport(user, report) => _ = state.weekly_reports.insert(user, report),
+        Record::SignIns(user, sign_ins) => _ = state.sign_ins.insert(user, sign_ins),
         Record::Audited(change) => {
             state.audit_total = change.number;
             state.audit.push_back(change);

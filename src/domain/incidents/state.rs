@@ -37,6 +37,7 @@ use crate::schedule::{Calendar, Feed, ResolvedSchedule, Schedule};
 use crate::sender_order::Marks;
 use crate::service::{Integration, RoutingKey, Service};
 use crate::shift_notice::ShiftWatch;
+use crate::sign_in::SignIns;
 use crate::subscriber::Subscriber;
 use crate::subscription::WeeklyReport;
 use crate::team::Team;
@@ -164,6 +165,7 @@ pub struct State {
     pub handoff_notes: OrdMap<ScheduleId, Arc<HandoffNote>>,
     /// The latest that each user was sent.
     pub weekly_reports: OrdMap<UserId, Arc<WeeklyReport>>,
+    pub sign_ins: OrdMap<UserId, Arc<SignIns>>,
 }
 
 /// An object of a kind that has no facts and operations of its own, but shares those that carry this.

@@ -1,4 +1,4 @@
-//! Tokens of links that let one user do one thing. Whether that is still possible is in the state.
+//! Tokens of links that let one user do one thing, and codes for signing in. Whether that is still possible is in the state.
 //!
 //! Like tokens for answers, they have only small letters and digits.
 
@@ -12,6 +12,45 @@ use super::{Keyring, Keys, mac};
 
 const MAC_BYTES: usize = 16;
 const COVER: &[u8] = b"cover";
+const SIGN_IN: &[u8] = b"sign in";
+/// Crockford's base32, which has no letters that look alike.
+const LETTERS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+
+/// Eight letters and digits that people type: `K7QM-2XPA`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ShortCode(u64);
+
+impl ShortCode {
+    /// In any case, with any spaces and dashes, and with letters for the digits that they look like.
+    pub fn parse(typed: &str) -> Option<Self> {
+        let digits = typed.chars().filter(|c| c.is_alphanumeric()).map(|c| {
+            let letter = match c.to_ascii_uppercase() {
+                'O' => '0',
+                'I' | 'L' => '1',
+                other => other,
+            };
+            LETTERS.iter().position(|known| char::from(*known) == letter)
+        });
+        let digits = digits.take(9).collect::<Option<Vec<_>>>().filter(|digits| digits.len() == 8)?;
+        Some(Self(digits.into_iter().fold(0, |number, digit| (number << 5) | digit as u64)))
+    }
+
+    pub fn number(self) -> u64 {
+        self.0
+    }
+
+    fn of(signature: [u8; 32]) -> Self {
+        Self(signature[..5].iter().fold(0, |number, byte| (number << 8) | u64::from(*byte)))
+    }
+}
+
+impl std::fmt::Display for ShortCode {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let letters: String =
+            (0..8).rev().map(|place| char::from(LETTERS[(self.0 >> (5 * place)) as usize % 32])).collect();
+        write!(f, "{}-{}", &letters[..4], &letters[4..])
+    }
+}
 
 impl Keyring {
     /// Lets a user accept a request for cover.
@@ -25,6 +64,29 @@ impl Keyring {
         let request = state.cover_requests.get(&u32::try_from(subject >> 32).ok()?)?;
         let is_valid = cover_subject(request) == subject && request.created_at > state.links_revoked_at;
         (is_valid && state.users.contains_key(&user)).then_some((user, &**request))
+    }
+
+    /// The path of the page that uses a code up.
+    pub fn sign_in_path(&self, user: UserId, nonce: u64) -> String {
+        format!("/login/link/{}", self.sign_personal(SIGN_IN, user, nonce))
+    }
+
+    /// The user and the nonce of the token in such a path.
+    pub fn read_sign_in(&self, token: &str) -> Option<(UserId, u64)> {
+        self.read_personal(SIGN_IN, token)
+    }
+
+    pub fn short_code(&self, user: UserId, nonce: u64) -> ShortCode {
+        ShortCode::of(signature(
+            &self.current,
+            b"short code",
+            &[user.as_str().as_bytes(), &nonce.to_be_bytes()].concat(),
+        ))
+    }
+
+    /// The code that a terminal shows. It follows from the terminal's secret, so nothing is stored until a user admits it.
+    pub fn terminal_code(&self, secret: &str) -> ShortCode {
+        ShortCode::of(signature(&self.current, b"terminal", secret.as_bytes()))
     }
 
     fn sign_personal(&self, purpose: &[u8], user: UserId, subject: u64) -> String {
@@ -51,4 +113,32 @@ fn cover_subject(request: &CoverRequest) -> u64 {
 
 fn signature(keys: &Keys, purpose: &[u8], message: &[u8]) -> [u8; 32] {
     mac(&mac(&keys.codes, purpose), message)
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_code_is_read_as_people_type_it() {
+        let code = ShortCode::parse("01AB-CD9Z").unwrap();
+        assert_eq!(code.to_string(), "01AB-CD9Z");
+        for typed in [" 01ab cd9z\n", "OIAB–CD9Z", "olabcd9z"] {
+            assert_eq!(ShortCode::parse(typed), Some(code), "{typed}");
+        }
+        for typed in ["", "01AB-CD9", "01AB-CD9ZZ", "01AB-CD9U", "01AB-CD9ü"] {
+            assert_eq!(ShortCode::parse(typed), None, "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_link_is_for_one_purpose_and_one_installation() {
+        let (ring, ann) = (Keyring::new([7; 32]), "PANN001".parse().unwrap());
+        let token = ring.sign_personal(SIGN_IN, ann, 5);
+        assert_eq!(ring.read_sign_in(&format!("{}).", token.to_uppercase())), Some((ann, 5)));
+        assert_eq!(ring.read_sign_in(&ring.sign_personal(COVER, ann, 5)), None);
+        assert_eq!(Keyring::new([8; 32]).read_sign_in(&token), None);
+        assert_eq!(ring.read_sign_in(&token[1..]), None);
+    }
 }

@@ -20,6 +20,9 @@ use crate::status::load::Load;
 const ALWAYS: &[&str] = &["/health", "/metrics", "/status"];
 /// Where users answer messages. To read the page behind a link is part of the acknowledgement.
 const ANSWERS: &[&str] = &["/a/", "/answers/"];
+/// Anybody can fill the places for signing in, so these are few, and their own.
+const SIGN_IN: &str = "/login";
+const SIGN_INS_MAX: usize = 256;
 /// Reads with a body. They may take long, and must not fill the places of acknowledgements.
 const POSTED_READS: &[&str] =
     &["/event_rules/test", "/event_rules/trial", "/reports/people", "/schedules/preview", "/simulate"];
@@ -28,6 +31,7 @@ struct Bounds {
     most: usize,
     reads: AtomicUsize,
     commands: AtomicUsize,
+    sign_ins: AtomicUsize,
     load: Load,
     ids: SharedIds,
 }
@@ -35,7 +39,14 @@ struct Bounds {
 /// Limits `router` to so many concurrent reads, and as many commands; to fewer reads while `load` is high.
 pub(crate) fn requests(router: Router, most: u64, load: Load, ids: SharedIds) -> Router {
     let most = usize::try_from(most).unwrap_or(usize::MAX);
-    let bounds = Bounds { most, reads: AtomicUsize::new(0), commands: AtomicUsize::new(0), load, ids };
+    let bounds = Bounds {
+        most,
+        reads: AtomicUsize::new(0),
+        commands: AtomicUsize::new(0),
+        sign_ins: AtomicUsize::new(0),
+        load,
+        ids,
+    };
     router.layer(from_fn_with_state(Arc::new(bounds), limit))
 }
 
@@ -62,6 +73,7 @@ fn is_read(method: &Method, path: &str) -> bool {
 
 async fn limit(State(bounds): State<Arc<Bounds>>, request: Request, next: Next) -> Response {
     let (at_work, most) = match is_read(request.method(), request.uri().path()) {
+        _ if request.uri().path().starts_with(SIGN_IN) => (&bounds.sign_ins, SIGN_INS_MAX),
         true if ALWAYS.contains(&request.uri().path()) => (&bounds.reads, bounds.most),
         true => (&bounds.reads, reads_allowed(bounds.load.pressure(), bounds.most)),
         false => (&bounds.commands, bounds.most),

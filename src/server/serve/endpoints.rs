@@ -87,6 +87,7 @@ impl Server {
                 &self.world,
                 &self.url,
             ),
+            oidc: crate::preflight::identity_provider(config, &self.world.clock)?,
             downloads: pd_channels::receivers::Downloads {
                 settings: config.deliver.webhook.clone(),
                 proxy: config.deliver.proxy.clone(),

@@ -39,6 +39,7 @@ pub mod responder;
 pub mod schedule;
 pub mod service;
 pub mod shifts;
+pub mod sign_in;
 pub mod status_update;
 pub mod team;
 pub mod team_channel;

@@ -220,6 +220,7 @@ impl Fixture {
         let (events, archive) = (Arc::new(StoredEvents::default()), Arc::new(MemoryArchive::new()));
         let (process, told) = watch::channel(Arc::new(ready_process()));
         let parts = Deps {
+            oidc: None,
             downloads: pd_channels::receivers::Downloads {
                 settings: pd_channels::receivers::Settings {
                     allow: Vec::new(),

@@ -14,6 +14,7 @@ use crate::policy::EscalationPolicy;
 use crate::schedule::{Calendar, Schedule, Span};
 use crate::service::Integration;
 use crate::shift_notice::ShiftWatch;
+use crate::sign_in::SignIns;
 
 /// Inserts or replaces an object.
 pub(super) fn insert<T: Object>(state: &mut State, object: T) {
@@ -166,4 +167,10 @@ pub(super) fn set_handoff_note(state: &mut State, schedule: ScheduleId, note: Op
         Some(note) => state.handoff_notes.insert(schedule, note),
         None => state.handoff_notes.remove(&schedule),
     };
+}
+
+/// Ends all codes for signing in, and all invitations.
+pub(super) fn end_codes(state: &mut State) {
+    let without = |known: &SignIns| Arc::new(SignIns { codes: Vec::new(), ..known.clone() });
+    state.sign_ins = state.sign_ins.iter().map(|(user, known)| (*user, without(known))).collect();
 }

@@ -51,6 +51,8 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             if let Some(account) = &mut state.account {
                 (account.epoch, state.pages_total) = (epoch, 0);
             }
+            // The backup does not know which were used since.
+            config::end_codes(state);
             state.conversations =
                 Conversations { answers: state.conversations.answers.clone(), ..Conversations::default() };
         }
@@ -79,7 +81,11 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             config::set_handoff_note(state, schedule, note.clone())
         }
         Fact::WeekReported { user, ref report } => _ = state.weekly_reports.insert(user, Arc::clone(report)),
-        Fact::LinksRevoked { at } => state.links_revoked_at = at,
+        Fact::SignInsChanged { user, ref sign_ins } => _ = state.sign_ins.insert(user, Arc::clone(sign_ins)),
+        Fact::LinksRevoked { at } => {
+            state.links_revoked_at = at;
+            config::end_codes(state);
+        }
         Fact::DoorOpened { door, process, at } => {
             state.doors.insert(door, Door { process, opened_at: at });
             state.up_since = state.up_since.max(at);
@@ -118,6 +124,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             state.last_actions.remove(&id);
             state.conversations.remove_user(id);
             state.weekly_reports.remove(&id);
+            state.sign_ins.remove(&id);
             config::remove_from_teams(state, id.object_id());
         }
         Fact::ContactMethodSet { user, ref method } => {

@@ -10,8 +10,10 @@ use super::Draft;
 use crate::answer::conversation::{About, Delivery, MessageNote, SentMessage};
 use crate::format::CONVERSATIONS;
 use crate::id::UserId;
+use crate::notice::Notice;
 use crate::notify::input::AttemptOutcome;
 use crate::notify::limits::CLAIM_DEADLINE;
+use crate::notify::state::Page;
 use crate::notify::state::Progress;
 use crate::notify::{Fact, NotificationId};
 use crate::purpose::Purpose;
@@ -50,7 +52,9 @@ impl Draft {
         let first = self.state.notifications.get(&id).filter(|it| it.contact.channel.has_conversations())?;
         let Progress::Claimed { deadline, .. } = first.progress else { return None };
         let (channel, contact_method) = (first.contact.channel, first.contact.id);
-        let page = self.state.pages.get(&id.page())?;
+        // Anybody can have these sent, and must not push pages out of what is kept.
+        let is_kept = |page: &&Arc<Page>| !matches!(page.purpose, Purpose::Notice(Notice::SignInCode(_)));
+        let page = self.state.pages.get(&id.page()).filter(is_kept)?;
         let user = Recipient::of(page.recipient, channel, contact_method).user()?;
         let numbers = |asks: bool| -> BTreeSet<_> {
             let pages = ids.iter().filter_map(|id| self.state.pages.get(&id.page()));

@@ -1,6 +1,7 @@
 //! Writes notices, by the latest state and in the reader's time zone.
 
 mod shifts;
+mod sign_in;
 mod weekly_report;
 
 use std::sync::Arc;
@@ -32,6 +33,9 @@ impl Writer<'_> {
             Notice::CalendarUnread(id) => self.calendar_unread(id),
             Notice::CoverAsked(number) => self.cover_asked(number),
             Notice::WeeklyReport => self.weekly_report(),
+            Notice::SignInCode(nonce) => self.code(self.to.recipient.user()?, nonce),
+            Notice::Invitation { nonce, by } => self.invitation(self.to.recipient.user()?, nonce, by),
+            Notice::CodeGuessed => sign_in::guessed(),
             Notice::Handoff { schedule, at } => self.handoff(schedule, at),
         })
     }

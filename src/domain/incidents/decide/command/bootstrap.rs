@@ -49,7 +49,7 @@ pub(super) fn bootstrap(draft: &mut Draft, founding: &Bootstrap) -> Result<Comma
     };
     let service = ServiceId::from(service::create(draft, &first)?);
     integration::create(draft, service, &first_integration(founding))?;
-    token::issue(draft, &first_token(founding, user))?;
+    token::issue(draft, &first_token(founding, user), None)?;
     Ok(CommandOutput::Object(user.object_id()))
 }
 

@@ -30,6 +30,7 @@ mod rules;
 mod schedule;
 mod secrets;
 mod service;
+mod sign_in;
 mod snooze;
 mod team;
 mod token;
@@ -236,7 +237,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::CreateCalendar(change) => calendar::create(draft, change),
         Operation::UpdateCalendar { id, change } => calendar::update(draft, *id, change),
         Operation::DeleteCalendar { id } => calendar::delete(draft, *id),
-        Operation::IssueToken(new) => token::issue(draft, new),
+        Operation::IssueToken(new) => token::issue(draft, new, None),
         Operation::RevokeToken { id } => token::revoke(draft, *id),
         Operation::SetRules { scope, rules } => rules::set(draft, *scope, rules),
         Operation::CreateWindow(change) => maintenance::create(draft, by, change),
@@ -299,6 +300,14 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::WithdrawCover { number } => cover::withdraw(draft, *number),
         Operation::LeaveHandoffNote { schedule, text } => schedule::leave_note(draft, by, *schedule, text),
         Operation::ReportWeek { user, report } => preferences::report_week(draft, *user, report),
+        Operation::IssueCode { user: whose, nonce, kind } => {
+            sign_in::issue(draft, user, *whose, *nonce, *kind)
+        }
+        Operation::CountWrongCode { user } => sign_in::count_wrong(draft, *user),
+        Operation::SignInByCode { user, nonce, proof, session } => {
+            sign_in::by_code(draft, *user, *nonce, *proof, session)
+        }
+        Operation::SignInByProvider(vouched) => sign_in::by_provider(draft, vouched),
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
 }

@@ -5,12 +5,16 @@ use crate::command::{CommandOutput, NewToken, Rejection};
 use crate::id::TokenId;
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
-use crate::token::Token;
+use crate::token::{SessionKind, Token};
 use crate::user::User;
 
 const TOKENS_MAX: usize = 10_000;
 
-pub(super) fn issue(draft: &mut Draft, new: &NewToken) -> Result<CommandOutput, Rejection> {
+pub(super) fn issue(
+    draft: &mut Draft,
+    new: &NewToken,
+    session: Option<SessionKind>,
+) -> Result<CommandOutput, Rejection> {
     if let Some(user) = new.user {
         check::find::<User>(draft, user)?;
     }
@@ -32,6 +36,7 @@ pub(super) fn issue(draft: &mut Draft, new: &NewToken) -> Result<CommandOutput, 
         label: new.label.clone(),
         created_at: draft.now,
         expires_at: new.expires_at,
+        session,
     }));
     Ok(CommandOutput::Object(object))
 }

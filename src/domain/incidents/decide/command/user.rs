@@ -89,6 +89,10 @@ pub(super) fn update(draft: &mut Draft, id: UserId, change: &UserChange) -> Resu
     new.job_title = job_title.unwrap_or(new.job_title);
     new.description = description.unwrap_or(new.description);
     new.color = color.unwrap_or(new.color);
+    if new.email.fingerprint != old.email.fingerprint {
+        // An invitation may have gone to a wrong address.
+        super::sign_in::change(draft, id, |known| known.codes.clear());
+    }
     if new != *old {
         draft.emit(Fact::UserUpdated(Box::new(new)));
     }

@@ -1,0 +1,248 @@
+//! What the pages for signing in and of sessions share: headers, cookies, and the check where a form comes from.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use askama::Template;
+use axum::extract::{ConnectInfo, FromRequestParts, MatchedPath, Request, State as Extract};
+use axum::middleware::Next;
+use axum::response::{Html, IntoResponse, Response};
+use http::header::{self, HeaderMap, HeaderName, HeaderValue};
+use http::{Method, StatusCode, request};
+use pd_domain::access::Access;
+use pd_domain::sign_in::NewSession;
+use pd_domain::token::{SessionKind, Token};
+use pd_pipeline::keyring::hex;
+
+use crate::answers::page::client_group;
+use crate::rest::auth::{find_by_secret, sha256_hex};
+use crate::rest::context::Api;
+use crate::rest::error::Error;
+use crate::rest::links::Links;
+use crate::routes;
+
+const SESSION_COOKIE: &str = "pd";
+/// The most that browsers keep; the server ends sessions earlier.
+const COOKIE_LIFETIME: Duration = Duration::from_hours(400 * 24);
+/// What gives lasting access needs a sign-in within this time, so that a browser that was left open does not suffice.
+const RECENT: Duration = Duration::from_secs(10 * 60);
+pub(super) const HOME: &str = "/me";
+
+/// Under `no-referrer`, a form's own POST would not say where it comes from.
+const HEADERS: [(HeaderName, &str); 5] = [
+    (header::CACHE_CONTROL, "no-store"),
+    (
+        header::CONTENT_SECURITY_POLICY,
+        "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; form-action 'self'; base-uri 'none'",
+    ),
+    (header::REFERRER_POLICY, "same-origin"),
+    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    (header::X_FRAME_OPTIONS, "DENY"),
+];
+
+/// Why somebody is not signed in.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub(crate) enum Refusal {
+    #[error("{0}")]
+    Denied(String),
+    #[error("there were too many attempts; try again in a minute")]
+    TooMany,
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+impl Refusal {
+    /// Also logs it, unless that would let a flood fill the log.
+    pub(super) fn status(&self) -> StatusCode {
+        if *self != Self::TooMany {
+            tracing::warn!(reason = %self, "sign-in refused");
+        }
+        match self {
+            Self::Denied(_) => StatusCode::FORBIDDEN,
+            Self::TooMany => StatusCode::TOO_MANY_REQUESTS,
+            Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
+        }
+    }
+}
+
+/// Who asks for a page.
+pub(crate) struct Browser {
+    pub(super) api: Arc<Api>,
+    pub(super) links: Links,
+    /// The group of its address.
+    pub(super) client: u64,
+    headers: HeaderMap,
+}
+
+impl FromRequestParts<Arc<Api>> for Browser {
+    type Rejection = std::convert::Infallible;
+
+    async fn from_request_parts(
+        request: &mut request::Parts,
+        api: &Arc<Api>,
+    ) -> Result<Self, Self::Rejection> {
+        let peer = request.extensions.get::<ConnectInfo<SocketAddr>>().map(|ConnectInfo(peer)| peer.ip());
+        let links = Links::of(&api.deps.settings, &request.uri, &request.headers);
+        Ok(Self { api: Arc::clone(api), links, client: client_group(peer), headers: request.headers.clone() })
+    }
+}
+
+impl Browser {
+    /// What the URLs of pages begin with for this browser.
+    pub(super) fn base(&self) -> &str {
+        self.links.base()
+    }
+
+    pub(super) fn redirect(&self, path: &str) -> Response {
+        (StatusCode::SEE_OTHER, [(header::LOCATION, format!("{}{path}", self.base()))]).into_response()
+    }
+
+    /// Leads to the page for signing in, and from there to `next`.
+    pub(super) fn ask_to_sign_in(&self, why: &str, next: &str) -> Response {
+        let query = url::form_urlencoded::Serializer::new(String::new())
+            .extend_pairs([("why", why), ("next", next)])
+            .finish();
+        self.redirect(&format!("/login?{query}"))
+    }
+
+    /// With the prefix, browsers take the cookie only from this very host, and only over HTTPS.
+    fn cookie_name(&self, name: &str) -> (String, &'static str) {
+        if self.base().starts_with("https:") {
+            (format!("__Host-{name}"), "; Secure")
+        } else {
+            (name.to_owned(), "")
+        }
+    }
+
+    pub(super) fn cookie(&self, name: &str) -> Option<&str> {
+        let (name, _) = self.cookie_name(name);
+        let all = self.headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+        all.flat_map(|value| value.split(';'))
+            .find_map(|cookie| cookie.trim().strip_prefix(&name)?.strip_prefix('='))
+    }
+
+    /// `Lax`, since links in mails and the identity provider's redirect bring no stricter ones.
+    pub(super) fn set_cookie(
+        &self,
+        mut response: Response,
+        name: &str,
+        value: &str,
+        lifetime: Duration,
+    ) -> Response {
+        let ((name, secure), seconds) = (self.cookie_name(name), lifetime.as_secs());
+        let cookie = format!("{name}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}");
+        if let Ok(cookie) = HeaderValue::from_str(&cookie) {
+            response.headers_mut().append(header::SET_COOKIE, cookie);
+        }
+        response
+    }
+
+    pub(super) fn session(&self) -> Option<Arc<Token>> {
+        let (state, now) = (self.api.deps.incidents.borrow().clone(), self.api.deps.clock.now());
+        let sessions = state.tokens.values().filter(|token| token.session == Some(SessionKind::Browser));
+        find_by_secret(sessions, self.cookie(SESSION_COOKIE)?, |token| &token.sha256)
+            .filter(|it| it.is_valid(&state, now))
+            .cloned()
+    }
+
+    pub(super) fn has_signed_in_recently(&self, session: &Token) -> bool {
+        self.api.deps.clock.now().since(session.created_at) < RECENT
+    }
+
+    pub(super) fn random_secret(&self) -> String {
+        let mut bytes = [0; 32];
+        self.api.deps.ids.fill(&mut bytes);
+        hex(&bytes)
+    }
+
+    /// A session with this secret, named after the browser.
+    pub(super) fn new_session(&self, secret: &str) -> NewSession {
+        let agent =
+            self.headers.get(header::USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+        // Each names those after it, too.
+        let browser = ["Edg", "Firefox", "Chrome", "Safari"].into_iter().find(|name| agent.contains(name));
+        let browser = browser.map_or("a browser", |name| if name == "Edg" { "Edge" } else { name });
+        let system = ["iPhone", "iPad", "Android", "Windows", "Macintosh", "Linux"]
+            .into_iter()
+            .find(|name| agent.contains(name));
+        let label = system.map_or_else(|| browser.to_owned(), |system| format!("{browser} on {system}"));
+        NewSession { kind: SessionKind::Browser, sha256: sha256_hex(secret).into(), label: label.into() }
+    }
+
+    /// Gives the browser its session, and leads to `next` if that is a page of this server.
+    pub(super) fn welcome(&self, secret: &str, next: &str) -> Response {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "/?=-".contains(c);
+        let is_own = next.starts_with('/') && !next.starts_with("//") && next.chars().all(is_plain);
+        self.set_cookie(
+            self.redirect(if is_own { next } else { HOME }),
+            SESSION_COOKIE,
+            secret,
+            COOKIE_LIFETIME,
+        )
+    }
+
+    pub(super) fn forget_session(&self, response: Response) -> Response {
+        self.set_cookie(response, SESSION_COOKIE, "", Duration::ZERO)
+    }
+
+    /// Browsers send `Sec-Fetch-Site` only over HTTPS and to this machine.
+    fn is_own_form(&self) -> bool {
+        let origin = url::Url::parse(self.base()).map(|url| url.origin().ascii_serialization());
+        match self.headers.get("sec-fetch-site") {
+            Some(site) => site == "same-origin",
+            None => {
+                self.headers.get(header::ORIGIN).is_some_and(|sent| origin.is_ok_and(|own| *sent == *own))
+            }
+        }
+    }
+}
+
+pub(super) fn render(status: StatusCode, page: &impl Template) -> Response {
+    match page.render() {
+        Ok(html) => (status, Html(html)).into_response(),
+        Err(error) => Error::internal(error.to_string()).into_response(),
+    }
+}
+
+/// Middleware of all these pages.
+pub(super) async fn guard(browser: Browser, request: Request, next: Next) -> Response {
+    if matches!(*request.method(), Method::GET | Method::HEAD) || browser.is_own_form() {
+        return (HEADERS, next.run(request).await).into_response();
+    }
+    (StatusCode::FORBIDDEN, HEADERS, "Nothing was done: this form is not from a page of this server.")
+        .into_response()
+}
+
+/// Middleware that checks the session, and the access that the page declares.
+pub(super) async fn require_session(
+    Extract(api): Extract<Arc<Api>>,
+    browser: Browser,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let Some(token) = browser.session() else {
+        let wanted = request
+            .uri()
+            .path_and_query()
+            .filter(|_| request.method() == Method::GET)
+            .map_or(HOME, |it| it.as_str());
+        return match browser.cookie(SESSION_COOKIE) {
+            None => browser.ask_to_sign_in("", wanted),
+            Some(_) if api.attempt(browser.client).is_err() => {
+                super::codes::refuse(&browser, &Refusal::TooMany)
+            }
+            Some(_) => browser.forget_session(browser.ask_to_sign_in("ended", wanted)),
+        };
+    };
+    api.deps.token_uses.note(token.id, api.deps.clock.now());
+    let path = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
+    let route = routes::find(&api.pages, request.method(), path);
+    let access = Access::current(&api.deps.incidents.borrow(), &token);
+    if access < route.access {
+        return (StatusCode::FORBIDDEN, format!("You may only {}.", access.phrase())).into_response();
+    }
+    request.extensions_mut().insert(token);
+    request.extensions_mut().insert(route);
+    next.run(request).await
+}

@@ -1,0 +1,212 @@
+//! `pd login` and `pd logout`: a session for this terminal.
+
+use std::time::Duration;
+
+use http::Method;
+use pd_client::contexts::{self, Context, TokenSource};
+use pd_client::{Client, Request, Secret, Target, Timeouts};
+use pd_wire::rest::envelope::One;
+use pd_wire::rest::sign_in::{self as wire, TerminalLogin, TerminalRequest};
+use serde_json::json;
+use url::Url;
+
+use crate::dry_run::DryRun;
+use crate::error::{CliError, Exit};
+use crate::incidents::open::open_browser;
+use crate::object::title;
+use crate::output::escape;
+use crate::session::Session;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const WAIT_MAX: Duration = Duration::from_secs(15 * 60);
+/// What comes before the token in the link of an invitation or a code.
+const LINK: &str = "/login/link/";
+
+const EXAMPLES: &str = "\
+Examples:
+  $ pd login https://pd.example.com
+  $ pd login pd.example.com --name work --no-browser
+
+  Without a browser, by the link of an invitation or a code:
+  $ pd login https://pd.example.com/login/link/kbaw4tr";
+
+/// Sign this terminal in to a server
+///
+/// Shows a code, which you confirm in a browser on any device. The token goes into a context, which becomes the current one.
+/// It works until `pd logout`, or until it has not been used for 90 days.
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = EXAMPLES)]
+pub(crate) struct Login {
+    /// Address of the server [default: that of the current context]
+    #[arg(value_name = "URL")]
+    server: Option<String>,
+    /// Name of the context [default: the one with this address, or its host]
+    #[arg(long, value_name = "NEW", value_parser = super::context::name)]
+    name: Option<String>,
+    /// Do not open a browser
+    #[arg(long)]
+    no_browser: bool,
+}
+
+/// End this terminal's session
+#[derive(Debug, clap::Args)]
+#[command(after_long_help = "Examples:\n  $ pd logout\n  $ pd logout --context work")]
+pub(crate) struct Logout {
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+pub(crate) async fn login(session: &mut Session, args: Login) -> anyhow::Result<Exit> {
+    let (server, link) = match args.server.as_deref().map(str::trim) {
+        Some(typed) => typed
+            .split_once(LINK)
+            .map_or((Some(typed), None), |(server, link)| (Some(server), Some(link.to_owned()))),
+        None => (None, None),
+    };
+    let urls = match server {
+        Some(server) => {
+            let url = if server.contains("://") { server.to_owned() } else { format!("https://{server}") };
+            vec![
+                contexts::url(&url)
+                    .map_err(|hint| CliError::usage(format!("`{}` is no address", escape(server)), hint))?,
+            ]
+        }
+        None => session.target()?.urls,
+    };
+    // Before anything is used up.
+    let context = choose_context(session, urls, args.name)?;
+    let target = Target {
+        context: None,
+        urls: context.urls.clone(),
+        token: None,
+        routing_key: None,
+        from: None,
+        server: None,
+    };
+    let client = session
+        .client_with(target, Timeouts { attempt: session.global.timeout, total: Duration::from_secs(30) })?;
+    let (token, user) = wait_for_token(session, &client, link, !args.no_browser).await?;
+    let (mut contexts, name) = (session.contexts()?, context.name.clone());
+    contexts.add(Context { token: Some(TokenSource::Inline(Secret::new(&token))), ..context }, true)?;
+    contexts.set_current(&name)?;
+    let text = escape(&format!("signed in as {user}; the current context is {name}"));
+    session.out.object(
+        "login",
+        &json!({"id": name, "context": name, "user": user}),
+        |_| text,
+        session.now(),
+    )?;
+    Ok(Exit::Ok)
+}
+
+/// A context of another server is never replaced.
+fn choose_context(session: &mut Session, urls: Vec<Url>, name: Option<String>) -> anyhow::Result<Context> {
+    let contexts = session.contexts()?;
+    let is_its = |context: &&Context| urls.iter().any(|url| context.urls.contains(url));
+    let current = contexts.current().and_then(|name| contexts.get(name).ok());
+    let known = current.into_iter().chain(contexts.all()).find(is_its).map(|context| context.name.clone());
+    let host = urls.first().and_then(Url::host_str).and_then(|host| super::context::name(host).ok());
+    let name = name.or(known).or(host).unwrap_or_else(|| "pd".to_owned());
+    match contexts.get(&name) {
+        Ok(known) if is_its(&known) => Ok(known.clone()),
+        Ok(_) => Err(CliError::usage(
+            format!("the context {name} is of another server"),
+            "give another name with --name",
+        )
+        .into()),
+        Err(_) => Ok(Context {
+            name,
+            urls,
+            token: None,
+            routing_key: None,
+            from: None,
+            server: None,
+            read_only: false,
+            accent: None,
+        }),
+    }
+}
+
+/// Returns the token and its user's name.
+async fn wait_for_token(
+    session: &mut Session,
+    client: &Client,
+    link: Option<String>,
+    may_open: bool,
+) -> anyhow::Result<(String, String)> {
+    let secret = [session.ids().key(), session.ids().key()]
+        .concat()
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect();
+    let label = format!("a terminal on {}", rustix::system::uname().nodename().to_string_lossy());
+    let request =
+        Request::command(Method::POST, "/login/token", json!(One(TerminalRequest { secret, link, label })));
+    let (request, began, mut is_shown) =
+        (Request { with_token: false, repeatable: true, ..request }, session.clock().monotonic(), false);
+    while session.clock().monotonic().saturating_sub(began) < WAIT_MAX {
+        let answer = client.send(&request).await.map_err(|error| match error {
+            pd_client::Error::NotFound { .. } => CliError::refused(
+                "this server has no sign-in",
+                "update it, or use a token: `pd context add --help`",
+            )
+            .into(),
+            other => anyhow::Error::from(other),
+        })?;
+        match answer.json::<One<TerminalLogin>>()?.0 {
+            TerminalLogin::Done { token, user } => return Ok((token, user)),
+            TerminalLogin::Pending { code, url } if !std::mem::replace(&mut is_shown, true) => {
+                session.out.note(&format!(
+                    "your code is {}; confirm it at {}",
+                    title(&escape(&code)),
+                    escape(&url)
+                ));
+                if may_open
+                    && session.out.can_prompt()
+                    && (url.starts_with("https://") || url.starts_with("http://"))
+                {
+                    // Some browsers return only when they are closed.
+                    std::thread::spawn(move || open_browser(&url));
+                }
+            }
+            TerminalLogin::Pending { .. } => {}
+        }
+        session.clock().sleep(POLL_INTERVAL).await;
+    }
+    Err(CliError::timed_out("nobody has confirmed the code within 15 minutes").into())
+}
+
+pub(crate) async fn logout(session: &mut Session, args: Logout) -> anyhow::Result<Exit> {
+    let client = session.client().await?;
+    let own = match client.all::<wire::Session>(&Request::get("/sessions")).await {
+        // It has ended already.
+        Err(pd_client::Error::Auth { .. }) => None,
+        all => Some(all?.into_iter().find(|it| it.current).ok_or_else(|| {
+            CliError::refused(
+                "this token is not from `pd login`",
+                "`pd key delete` revokes it, and `pd context remove` forgets it",
+            )
+        })?),
+    };
+    let object = json!({"id": own.as_ref().map(|it| &it.id)});
+    if let Some(exit) = args.dry.report(session, "session", &object, "end this terminal's session")? {
+        return Ok(exit);
+    }
+    if let Some(own) = own {
+        client.send(&Request::command(Method::DELETE, format!("/sessions/{}", own.id), json!({}))).await?;
+    }
+    // A token from elsewhere is not the context's.
+    if let Some(name) =
+        client.target().context.as_ref().filter(|_| session.token().is_ok_and(|it| it.is_none()))
+    {
+        let mut contexts = session.contexts()?;
+        contexts.add(Context { token: None, ..contexts.get(name)?.clone() }, true)?;
+    }
+    session.out.object(
+        "session",
+        &object,
+        |_| "signed out; `pd login` signs in again".to_owned(),
+        session.now(),
+    )?;
+    Ok(Exit::Ok)
+}
