@@ -147,6 +147,8 @@ fn routes_with_token() -> Routes {
         tokens::routes(),
         undo::routes(),
         users::routes(),
+        on_call::offboarding::routes(),
+        on_call::rotation::routes(),
         sign_in::sessions::routes(),
         on_call::handoff::routes(),
         on_call::cover::routes(),

@@ -25,16 +25,18 @@ use super::forward::queue::Progress;
 use super::heartbeat::{HeartbeatChange, NewHeartbeat};
 use super::id::{
     CalendarId, ContactMethodId, EscalationRuleId, FeedId, HeartbeatId, IdKey, IncidentNumber, IntegrationId,
-    MaintenanceWindowId, NotificationRuleId, ObjectId, OverrideId, PolicyId, PriorityId, ScheduleId,
+    LayerId, MaintenanceWindowId, NotificationRuleId, ObjectId, OverrideId, PolicyId, PriorityId, ScheduleId,
     ServiceId, TeamId, TokenId, UserId,
 };
 use super::incident::Agent;
 use super::incidents::state::StoredObject;
 use super::maintenance::WindowChange;
+use super::offboarding::Duty;
 use super::policy::{Strategy, Target};
 use super::rule::{Rule, RuleScope};
 use super::schedule::Span;
 use super::schedule::changes::{CalendarChange, NewFeed, NewOverride, ScheduleChange};
+use super::schedule::rotation::RotationChange;
 use super::sealed::{Sealed, SealedKey};
 use super::service::{Grouping, IntegrationSetup, RoutingKey, UrgencyRule};
 use super::sign_in::{CodeKind, NewSession, Proof, ProviderSignIn};
@@ -494,6 +496,17 @@ pub enum Operation {
         session: NewSession,
     },
     SignInByProvider(Box<ProviderSignIn>),
+    ChangeRotation {
+        schedule: ScheduleId,
+        layers: Vec<LayerId>,
+        change: RotationChange,
+    },
+    /// Hand all duties of a user over, and delete the user. Rejected unless exactly these are their duties.
+    Offboard {
+        user: UserId,
+        /// `None`: the others who have that duty, too.
+        successors: Vec<(Duty, Option<UserId>)>,
+    },
     /// Create an override that its user knows of from another system, and is not told of.
     ImportOverride {
         schedule: ScheduleId,

@@ -124,6 +124,7 @@ impl incidents::fact::FactName {
             | Self::EventsUnapplied
             | Self::LastResortChosen
             | Self::ActivityRecorded
+            | Self::AssigneeRemoved
             | Self::SignInsChanged
             | Self::WeekReported
             | Self::HandoffNoteSet

@@ -34,6 +34,7 @@ pub mod listing;
 pub mod maintenance;
 pub mod notice;
 pub mod notify;
+pub mod offboarding;
 pub mod policy;
 pub mod privacy;
 pub mod purpose;

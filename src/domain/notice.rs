@@ -3,7 +3,7 @@
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::id::{CalendarId, ScheduleId, UserId};
+use super::id::{CalendarId, PolicyId, ScheduleId, UserId};
 use super::schedule::Span;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -25,6 +25,10 @@ pub enum Notice {
     },
     /// Somebody has used up the tries of the user's code.
     CodeGuessed,
+    /// A level of this policy names the user in place of a colleague who has left.
+    TookOverLevel(PolicyId),
+    /// The same for the last resort.
+    TookOverLastResort,
     /// The user's shift has started, and something is handed over.
     Handoff {
         schedule: ScheduleId,

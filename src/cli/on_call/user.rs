@@ -4,6 +4,7 @@ pub(crate) mod contact;
 pub(crate) mod create;
 mod invite;
 pub(crate) mod last_resort;
+mod offboard;
 mod reach;
 
 use pd_base::kind::Kind;
@@ -51,6 +52,7 @@ enum Command {
     Create(create::Create),
     Invite(invite::Invite),
     Login(invite::Login),
+    Offboard(offboard::Args),
     /// Add and remove contact methods
     #[command(subcommand)]
     Contact(reach::Contact),
@@ -86,6 +88,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Create(args) => create::run(session, args).await,
         Command::Invite(args) => invite::invite(session, args).await,
         Command::Login(args) => invite::login(session, args).await,
+        Command::Offboard(args) => offboard::run(session, args).await,
         Command::Contact(args) => reach::contact(session, args).await,
         Command::Rule(args) => reach::rule(session, args).await,
         Command::Test(args) => contact::test(session, args).await,

@@ -727,6 +727,12 @@ pub enum Fact {
     },
     /// From format 6 on.
     ActivityRecorded(Box<Activity>),
+    /// A user who leaves was taken off an incident that others have, too. From format 6 on.
+    AssigneeRemoved {
+        number: IncidentNumber,
+        user: UserId,
+        at: Timestamp,
+    },
     /// From format 6 on.
     SignInsChanged {
         user: UserId,

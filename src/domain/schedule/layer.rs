@@ -73,12 +73,17 @@ impl Layer {
         if self.users.iter().all(|user| *user == self.users[0]) {
             return (Span::ALWAYS, 0);
         }
+        self.turn_among(self.users.len(), zone, at)
+    }
+
+    /// The same if it had so many users.
+    pub(super) fn turn_among(&self, users: usize, zone: &Zone, at: Timestamp) -> (Span, usize) {
         let (span, number) = if self.turn.as_secs().is_multiple_of(DAY) {
             self.turn_of_days(zone, at)
         } else {
             self.turn_of_time(at)
         };
-        let users = i64::try_from(self.users.len()).unwrap_or(i64::MAX);
+        let users = i64::try_from(users.max(1)).unwrap_or(i64::MAX);
         let index = usize::try_from(number.rem_euclid(users)).expect("not negative");
         (span, index)
     }

@@ -29,6 +29,7 @@ mod layer;
 pub mod moves;
 mod override_timeline;
 mod resolved_schedule;
+pub mod rotation;
 #[cfg(test)]
 pub(crate) mod tests;
 

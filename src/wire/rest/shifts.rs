@@ -1,4 +1,6 @@
-//! Time away, cover, handoffs, and what a change does to shifts; additions of `pd`.
+//! Time away, cover, handoffs, rotations, leaving, and what a change does to shifts; additions of `pd`.
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -92,11 +94,57 @@ pub struct HandedIncident {
     pub standing: String,
 }
 
+/// Changes who takes turns in a layer. The present turn stays with its user, unless that one goes.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RotationUpdate {
+    /// Its name; needed if there are several.
+    pub layer: Option<String>,
+    /// All users, in the order in which they follow each other.
+    pub order: Vec<ReferenceInput>,
+    pub add: Vec<ReferenceInput>,
+    pub remove: Vec<ReferenceInput>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct OffboardingRequest {
+    /// Takes all duties that `successors` does not name, except layers and levels in which they are already.
+    pub to: Option<ReferenceInput>,
+    /// By the id of a duty. Null leaves it to the others who have it.
+    pub successors: BTreeMap<String, Option<ReferenceInput>>,
+    /// Whether `successors` is a plan that was seen: then a duty that it lacks is an error.
+    pub complete: bool,
+}
+
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Offboarding {
+    pub duties: Vec<Duty>,
+    /// Tokens, sessions, feeds and memberships, in words.
+    pub ends: Vec<String>,
+    pub effect: Effect,
+}
+
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Duty {
+    /// Of the layer, override or level; an incident's number; or `last-resort`.
+    pub id: String,
+    pub summary: String,
+    pub successor: Option<Reference>,
+    /// What happens without a successor; null: one is needed.
+    pub otherwise: Option<String>,
+}
+
 named! {
     Effect: "effect", "effects";
     Cover: "cover_request", "cover_requests";
     CoverCreate: "cover_request", "cover_requests";
     Handoff: "handoff", "handoffs";
+    RotationUpdate: "rotation", "rotations";
+    OffboardingRequest: "offboarding", "offboardings";
+    Offboarding: "offboarding", "offboardings";
     HandoffNote: "note", "notes";
     TimeAway: "absence", "absences";
     super::feed::Absence: "absence", "absences";

@@ -9,6 +9,7 @@ use super::Decision;
 use crate::event::{Event, EventAddress, ellipsis};
 use crate::format::{CONVERSATIONS, SENDER_ORDER};
 use crate::forward::events::queued_by;
+use crate::id::UserId;
 use crate::id::{IncidentNumber, IntegrationId, ObjectId};
 use crate::incident::{Incident, PageId};
 use crate::incidents::evolve::evolve;
@@ -217,12 +218,12 @@ impl Draft {
         self.pending_pages = to.pending_pages;
     }
 
-    /// Inserts a fact before everything since the savepoint. Only for facts that change nothing but the users' last
-    /// actions.
-    pub(super) fn emit_before(&mut self, checkpoint: &Savepoint, fact: Fact) {
+    /// Inserts a fact before everything since the savepoint. Only for facts that change nothing but the last action of
+    /// this user.
+    pub(super) fn emit_before(&mut self, checkpoint: &Savepoint, user: UserId, fact: Fact) {
         let mut then = checkpoint.state.clone();
         evolve(&mut then, &fact);
-        self.state.last_actions = then.last_actions;
+        self.state.last_actions.extend(then.last_actions.remove_with_key(&user));
         self.facts.insert(checkpoint.facts, fact);
     }
 

@@ -82,6 +82,9 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         }
         Fact::WeekReported { user, ref report } => _ = state.weekly_reports.insert(user, Arc::clone(report)),
         Fact::SignInsChanged { user, ref sign_ins } => _ = state.sign_ins.insert(user, Arc::clone(sign_ins)),
+        Fact::AssigneeRemoved { number, user, at } => {
+            change(state, number, at, |incident| incident.assignments.retain(|it| it.user != user));
+        }
         Fact::LinksRevoked { at } => {
             state.links_revoked_at = at;
             config::end_codes(state);

@@ -10,6 +10,7 @@ use pd_base::time::Timestamp;
 use pd_domain::incidents::state::State;
 use pd_domain::incidents::table::Object;
 use pd_domain::notice::Notice;
+use pd_domain::policy::EscalationPolicy;
 use pd_domain::purpose::Purpose;
 use pd_domain::schedule::{Span, TIME_MAX};
 
@@ -36,6 +37,13 @@ impl Writer<'_> {
             Notice::SignInCode(nonce) => self.code(self.to.recipient.user()?, nonce),
             Notice::Invitation { nonce, by } => self.invitation(self.to.recipient.user()?, nonce, by),
             Notice::CodeGuessed => sign_in::guessed(),
+            Notice::TookOverLevel(id) => took_over(format!(
+                "The escalation policy {} pages you from now on",
+                self.name::<EscalationPolicy>(id)
+            )),
+            Notice::TookOverLastResort => {
+                took_over("From now on you are paged when an escalation reaches nobody else".to_owned())
+            }
             Notice::Handoff { schedule, at } => self.handoff(schedule, at),
         })
     }
@@ -57,5 +65,13 @@ impl Writer<'_> {
 
     fn zone_line(&self) -> String {
         format!("Times are in {}.", self.to.zone.name())
+    }
+}
+
+fn took_over(headline: String) -> NoticeText {
+    NoticeText {
+        headline,
+        lines: vec!["You take the place of a colleague who has left.".to_owned()],
+        url: None,
     }
 }

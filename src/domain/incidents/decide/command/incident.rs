@@ -76,7 +76,7 @@ fn check_assignees(draft: &Draft, users: &[UserId], errors: &mut Errors) {
     }
 }
 
-fn assign(draft: &mut Draft, by: Agent, number: IncidentNumber, users: &[UserId]) {
+pub(super) fn assign(draft: &mut Draft, by: Agent, number: IncidentNumber, users: &[UserId]) {
     let mut seen = BTreeSet::new();
     let users: Vec<_> = users.iter().copied().filter(|user| seen.insert(*user)).collect();
     draft.emit(Fact::IncidentAssigned { number, by, users, at: draft.now });

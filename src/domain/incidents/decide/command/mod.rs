@@ -21,11 +21,13 @@ mod merge;
 mod notes;
 mod notification_rule;
 mod object;
+mod offboarding;
 mod overrides;
 mod policy;
 mod preferences;
 mod rating;
 mod responders;
+mod rotation;
 mod rules;
 mod schedule;
 mod secrets;
@@ -308,6 +310,15 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
             sign_in::by_code(draft, *user, *nonce, *proof, session)
         }
         Operation::SignInByProvider(vouched) => sign_in::by_provider(draft, vouched),
+        Operation::ChangeRotation { schedule, layers, change } => {
+            undo::change_shifts(draft, user, |draft| rotation::change(draft, *schedule, layers, change))
+        }
+        Operation::Offboard { user: who, successors } => {
+            // Whoever has left has no last action.
+            undo::change_shifts(draft, user.filter(|it| it != who), |draft| {
+                offboarding::offboard(draft, by, *who, successors)
+            })
+        }
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
 }

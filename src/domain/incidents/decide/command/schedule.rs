@@ -20,8 +20,8 @@ use crate::schedule::{Calendar, Layer, Restriction, Schedule, TIME_MAX, TIME_MIN
 use crate::user::User;
 
 const SCHEDULES_MAX: usize = 5_000;
-const LAYERS_MAX: usize = 100;
-const USERS_MAX: usize = 100;
+pub(super) const LAYERS_MAX: usize = 100;
+pub(super) const USERS_MAX: usize = 100;
 const NOTE_MAX: usize = 2_000;
 const RESTRICTIONS_MAX: usize = 28;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);

@@ -33,7 +33,7 @@ pub(super) fn act(
     incidents.dedup();
     if !what.is_undoable() || !incidents.is_empty() {
         let at = draft.now;
-        draft.emit_before(&before, Fact::ActionBegun { by, what, incidents, at, cover: None });
+        draft.emit_before(&before, by, Fact::ActionBegun { by, what, incidents, at, cover: None });
     }
     Ok(done)
 }

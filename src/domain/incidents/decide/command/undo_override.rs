@@ -94,7 +94,7 @@ fn record(
 ) {
     if let Some(by) = by {
         let (incidents, at, cover) = (Vec::new(), draft.now, Some(Box::new(cover)));
-        draft.emit_before(before, Fact::ActionBegun { by, what, incidents, at, cover });
+        draft.emit_before(before, by, Fact::ActionBegun { by, what, incidents, at, cover });
     }
 }
 

@@ -1,0 +1,103 @@
+//! What a user who leaves is responsible for, and who is proposed to take it over. From format 6 on.
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::cover::may_respond;
+use super::id::{EscalationRuleId, IncidentNumber, LayerId, OverrideId, PolicyId, ScheduleId, UserId};
+use super::incidents::state::State;
+use super::policy::Target;
+use super::schedule::{Schedule, Span, gaps};
+
+/// In the order in which they are handed over: incidents go to whoever is on call afterwards.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Duty {
+    LastResort,
+    Layer(ScheduleId, LayerId),
+    Override(ScheduleId, OverrideId),
+    Level(PolicyId, EscalationRuleId),
+    Incident(IncidentNumber),
+}
+
+/// In order.
+pub fn duties(state: &State, user: UserId, now: Timestamp) -> Vec<Duty> {
+    let mut found = Vec::from_iter((state.last_resort() == Some(user)).then_some(Duty::LastResort));
+    for schedule in state.schedules.referrers(user) {
+        let layers = schedule
+            .layers
+            .iter()
+            .filter(|it| it.users.contains(&user) && it.end.is_none_or(|end| end > now));
+        found.extend(layers.map(|layer| Duty::Layer(schedule.id, layer.id)));
+        let overrides = schedule.overrides.iter().filter(|it| it.user == user && it.end > now);
+        found.extend(overrides.map(|entry| Duty::Override(schedule.id, entry.id)));
+    }
+    for policy in state.policies.referrers(user) {
+        let levels = policy.rules.iter().filter(|rule| rule.targets.contains(&Target::User(user)));
+        found.extend(levels.map(|rule| Duty::Level(policy.id, rule.id)));
+    }
+    let assigned =
+        state.incidents.values().filter(|it| it.is_open() && it.assignments.iter().any(|it| it.user == user));
+    found.extend(assigned.map(|incident| Duty::Incident(incident.number)));
+    found.sort();
+    found
+}
+
+impl Duty {
+    /// Whether nobody would have it, unless somebody takes the user's place.
+    pub fn needs_successor(self, state: &State, user: UserId, now: Timestamp) -> bool {
+        match self {
+            Self::LastResort => true,
+            Self::Layer(..) | Self::Level(..) => {
+                self.targets(state).iter().all(|target| *target == Target::User(user))
+            }
+            Self::Override(schedule, id) => state.schedules.get(&schedule).is_some_and(|schedule| {
+                let (own, overrides): (Vec<_>, _) =
+                    schedule.overrides.iter().cloned().partition(|it| it.user == user);
+                let rest = own
+                    .iter()
+                    .find(|it| it.id == id)
+                    .map(|it| Span { start: it.start.max(now), end: it.end });
+                let without = Schedule { overrides, ..(**schedule).clone() };
+                rest.is_some_and(|rest| {
+                    !gaps(&state.resolve_schedule(&without).shifts(rest), rest).is_empty()
+                })
+            }),
+            Self::Incident(_) => false,
+        }
+    }
+
+    /// Whether this user is in that layer or level already.
+    pub fn has(self, state: &State, user: UserId) -> bool {
+        self.targets(state).contains(&Target::User(user))
+    }
+
+    fn targets(self, state: &State) -> Vec<Target> {
+        match self {
+            Self::Layer(schedule, id) => {
+                let layer = state.schedules.get(&schedule).and_then(|it| it.layer(id));
+                layer.into_iter().flat_map(|layer| &layer.users).copied().map(Target::User).collect()
+            }
+            Self::Level(policy, id) => {
+                let levels = state.policies.get(&policy).into_iter().flat_map(|it| &it.rules);
+                levels.filter(|rule| rule.id == id).flat_map(|rule| &rule.targets).copied().collect()
+            }
+            Self::LastResort | Self::Override(..) | Self::Incident(_) => Vec::new(),
+        }
+    }
+}
+
+/// Who is proposed where somebody must take over: a user who can be paged, at best of the same team, there now, and the one
+/// who asks.
+pub fn propose(state: &State, user: UserId, asker: Option<UserId>, now: Timestamp) -> Option<UserId> {
+    let is_colleague =
+        |other| state.teams.referrers(user).any(|team| team.members.iter().any(|it| it.user == other));
+    let able = state
+        .users
+        .values()
+        .filter(|it| it.id != user && !it.contact_methods.is_empty() && may_respond(state, it.id));
+    able.min_by_key(|it| {
+        (!is_colleague(it.id), state.absences.is_absent(it.id, now), Some(it.id) != asker, it.created_at)
+    })
+    .map(|it| it.id)
+}
