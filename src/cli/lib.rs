@@ -7,6 +7,7 @@ mod child;
 mod client;
 mod configuration;
 mod dry_run;
+mod edit;
 mod error;
 mod global;
 mod incidents;

@@ -235,7 +235,10 @@ pub(super) async fn check_new(client: &Client, kind: Kind, name: &str) -> anyhow
         let message = format!("the {} `{}` exists already", kind.names().label, escape(name));
         return Err(CliError::usage(
             message,
-            "choose another name, or change it with `pd export` and `pd apply`",
+            format!(
+                "choose another name, or change it with `pd {} set`",
+                kind.names().command.unwrap_or_default()
+            ),
         )
         .into());
     }

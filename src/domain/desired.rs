@@ -52,6 +52,8 @@ pub enum Desired {
     /// An object of a kind that has no variant of its own. From format 4 on.
     Object(Box<DesiredObject>),
     Gone(Deletion),
+    /// Another name for an object that is known by its name. From format 6 on.
+    Renamed(Kind, ObjectId, Arc<str>),
 }
 
 /// A user. `None` leaves a field unchanged: users look after it themselves.

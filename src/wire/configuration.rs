@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::plan::{Apply, Change, Field, Plan, ShiftChange, UnmanagedObject};
+pub use self::plan::{Apply, Change, Field, Plan, Rename, ShiftChange, UnmanagedObject};
 use pd_base::fields::is_default;
 use pd_base::kind::Kind;
 

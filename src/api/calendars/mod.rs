@@ -25,7 +25,7 @@ use pd_wire::rest::reference::Reference;
 use self::ical_import::Reading;
 use super::routes::{Routes, SelfService};
 use super::view::View;
-use crate::rest::body::LargeBody;
+use crate::rest::body::{Body, LargeBody};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::fields::{self, ids_of};
@@ -44,6 +44,8 @@ pub(super) fn routes() -> Routes {
         .put("/calendars/{id}", Configure, update)
         .computes()
         .or_self(own)
+        .put("/calendars/{id}/settings", Configure, change_settings)
+        .computes()
         .delete("/calendars/{id}", Configure, remove)
         .or_self(own)
 }
@@ -99,6 +101,19 @@ async fn update(
     cx.submit(Operation::UpdateCalendar { id: old.id, change: Box::new(first) }, Some(&id)).await?;
     let others = set_other_calendars(&mut cx, others, known).await?;
     reply::one(calendar_with_import(&cx, &id, import, &others)?)
+}
+
+/// Changes the name or the users, and says what that does to shifts.
+async fn change_settings(
+    mut cx: RequestContext,
+    Path(id): Path<String>,
+    Body(One(update)): Body<One<CalendarUpdate>>,
+) -> Reply {
+    let users = update.users.map(|users| ids_of("calendar.users", users.iter())).transpose()?;
+    let change =
+        Box::new(CalendarChange { name: update.name.map(Into::into), users, ..CalendarChange::default() });
+    let id = cx.object::<Calendar>(&id)?.id;
+    reply::one(cx.change_shifts(Operation::UpdateCalendar { id, change }).await?.0)
 }
 
 async fn remove(cx: RequestContext, Path(id): Path<String>) -> Reply {

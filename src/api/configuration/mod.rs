@@ -17,7 +17,7 @@ use pd_domain::incident::Agent;
 use pd_domain::incidents::decide::{dry_run_configuration, keeps_administrator};
 use pd_domain::incidents::state::State;
 use pd_domain::team::Team;
-use pd_wire::configuration::{Apply, Configuration, Plan, UnmanagedObject};
+use pd_wire::configuration::{Apply, Change, Field, Plan, Rename, UnmanagedObject};
 use serde::Serialize;
 
 use super::routes::Routes;
@@ -50,6 +50,8 @@ pub(super) fn routes() -> Routes {
         .computes_for(Duration::MAX)
         .post("/configuration/on_call", Configure, apply_on_call)
         .computes_for(Duration::MAX)
+        .post("/configuration/without_users", Configure, apply_without_users)
+        .computes_for(Duration::MAX)
 }
 
 async fn export(cx: RequestContext) -> Reply {
@@ -61,8 +63,8 @@ async fn export(cx: RequestContext) -> Reply {
 
 /// Plans the changes, and applies them unless it is a dry run.
 async fn apply(mut cx: RequestContext, LargeBody(asked, _place): LargeBody<Apply>) -> Reply {
-    let Apply { configuration, dry_run, prune, expect } = asked;
-    let DryRun { plan, desired: wanted, state } = plan(&cx, configuration, prune).await?;
+    let (dry_run, expect) = (asked.dry_run, asked.expect.clone());
+    let DryRun { plan, desired: wanted, state } = plan(&cx, asked).await?;
     if dry_run {
         return reply::one(plan);
     }
@@ -83,6 +85,14 @@ async fn apply_on_call(cx: RequestContext, body: LargeBody<Apply>) -> Reply {
     apply(cx, body).await
 }
 
+/// The same for all that managers may change.
+async fn apply_without_users(cx: RequestContext, body: LargeBody<Apply>) -> Reply {
+    if body.0.configuration.users.is_some() {
+        return Err(Error::invalid("configuration: users are not taken here"));
+    }
+    apply(cx, body).await
+}
+
 /// The result of trying a configuration on a copy of the state.
 struct DryRun {
     plan: Plan,
@@ -91,10 +101,14 @@ struct DryRun {
     state: State,
 }
 
-async fn plan(cx: &RequestContext, configuration: Configuration, prune: bool) -> Result<DryRun, Error> {
+async fn plan(cx: &RequestContext, asked: Apply) -> Result<DryRun, Error> {
+    let Apply { configuration, prune, prune_parts, rename, .. } = asked;
     let priorities = priorities(cx)?;
     let now = cx.deps().clock.now();
-    let before = config_context(cx, &cx.state, &priorities, now);
+    let (renaming, renamed) = rename.map(|it| renaming(cx, it)).transpose()?.unzip();
+    let (start, renaming) =
+        try_changes(cx, (*cx.state).clone(), Vec::from_iter(renaming), &["name".to_owned()], now).await?;
+    let before = config_context(cx, &start, &priorities, now);
     let read = as_code::read(before, configuration).map_err(invalid_configuration)?;
     let DesiredConfig {
         desired: mut wanted,
@@ -105,17 +119,23 @@ async fn plan(cx: &RequestContext, configuration: Configuration, prune: bool) ->
     } = read;
     if prune {
         refuse_self_removal(cx, &nameless)?;
-        for it in &nameless {
-            wanted.push(Desired::Gone(it.deletion));
-            called.push(format!("{} `{}`", it.kind, it.name));
-        }
     }
-    let (state, wanted) = try_changes(cx, wanted, &called, now).await?;
+    let is_part =
+        |it: &Unmanaged| matches!(it.deletion, Deletion::ContactMethod(..) | Deletion::Integration(..));
+    let (pruned, unnamed): (Vec<_>, Vec<_>) =
+        nameless.iter().partition(|it| prune || (prune_parts && is_part(it)));
+    for it in pruned {
+        wanted.push(Desired::Gone(it.deletion));
+        called.push(format!("{} `{}`", it.kind, it.name));
+    }
+    let (state, wanted) = try_changes(cx, start.clone(), wanted, &called, now).await?;
+    let wanted = [renaming, wanted].concat();
     keeps_administrator(&cx.state, &state, now).map_err(|rejection| {
         invalid_configuration(lines(rejection).map(|error| format!("users: {error}")).collect())
     })?;
     let after = ConfigContext { state: &state, ..before };
-    let changes = as_code::changes(&export_marked(before, &drawn), &export_marked(after, &drawn));
+    let mut changes = Vec::from_iter(renamed);
+    changes.extend(as_code::changes(&export_marked(before, &drawn), &export_marked(after, &drawn)));
     tokio::task::yield_now().await;
     let effects = as_code::effects(&cx.state, after);
     notes.extend(effects.skipped.iter().map(|name| {
@@ -123,15 +143,28 @@ async fn plan(cx: &RequestContext, configuration: Configuration, prune: bool) ->
             "schedules[\"{name}\"]: changes of who is on call were not computed, because that would take too long"
         )
     }));
-    let unnamed = nameless.iter().filter(|_| !prune);
-    let unnamed =
-        unnamed.map(|it| UnmanagedObject { kind: it.kind.to_owned(), name: it.name.clone() }).collect();
+    let unnamed = unnamed
+        .into_iter()
+        .map(|it| UnmanagedObject { kind: it.kind.to_owned(), name: it.name.clone() })
+        .collect();
     let digest = as_code::digest(&changes);
     Ok(DryRun {
         plan: Plan { digest, applied: false, changes, effects: effects.moves, unnamed, notes },
         desired: wanted,
         state,
     })
+}
+
+/// What is desired, and its line in the plan.
+fn renaming(cx: &RequestContext, Rename { kind, id, to }: Rename) -> Result<(Desired, Change), Error> {
+    let label = kind.names().label;
+    let found = id.parse().ok().and_then(|id| Some((id, cx.state.object(kind, id)?.name().to_owned())));
+    let (id, name) = found.ok_or_else(|| Error::invalid(format!("rename: no {label} with the id {id}")))?;
+    let fields = vec![Field { path: "name".to_owned(), before: Some(name.clone()), after: Some(to.clone()) }];
+    Ok((
+        Desired::Renamed(kind, id, to.trim().into()),
+        Change { action: "update".to_owned(), kind: label.to_owned(), name, fields },
+    ))
 }
 
 fn config_context<'a>(
@@ -163,12 +196,12 @@ fn refuse_self_removal(cx: &RequestContext, nameless: &[Unmanaged]) -> Result<()
 /// Applies everything to a copy of the state. Returns that state, and the objects that would change.
 async fn try_changes(
     cx: &RequestContext,
+    mut state: State,
     wanted: Vec<Desired>,
     called: &[String],
     now: Timestamp,
 ) -> Result<(State, Vec<Desired>), Error> {
     let by = cx.actor()?.user.map_or(Agent::Account, Agent::User);
-    let mut state = (*cx.state).clone();
     let mut changed = Vec::new();
     let mut errors = Vec::new();
     for (part, names) in wanted.chunks(STEP).zip(called.chunks(STEP)) {
@@ -252,7 +285,8 @@ fn split_commands(wanted: Vec<Desired>, teams: &BTreeMap<String, usize>) -> Resu
             | Desired::Rules(_)
             | Desired::Window(_)
             | Desired::Object(_)
-            | Desired::Gone(_) => None,
+            | Desired::Gone(_)
+            | Desired::Renamed(..) => None,
         };
         let named: BTreeSet<String> = named.unwrap_or_default().iter().map(|name| fold_name(name)).collect();
         let size = |names: &mut dyn Iterator<Item = &String>| -> usize {

@@ -17,12 +17,12 @@ use crate::incidents::view::count_of;
 use crate::session::Session;
 
 pub(crate) use files::Files;
-pub(crate) use plan::effect as describe_move;
+pub(crate) use plan::{describe as describe_plan, effect as describe_move};
 
 /// Checking and storing a large configuration takes the server some time.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(120);
 
-const PATH: &str = "/configuration";
+pub(crate) const PATH: &str = "/configuration";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -92,7 +92,8 @@ pub(crate) async fn plan_and_apply(
     files: &Files,
     wish: ApplyOptions,
 ) -> anyhow::Result<Plan> {
-    let dry = submit(client, PATH, files, true, wish.prune, None).await?;
+    let dry =
+        submit(client, PATH, files, Apply { dry_run: true, prune: wish.prune, ..Apply::default() }).await?;
     let now = session.now();
     if wish.dry_run || dry.changes.is_empty() {
         show(session, &dry, wish.dry_run, now)?;
@@ -105,7 +106,13 @@ pub(crate) async fn plan_and_apply(
         }
         confirm(session, removed)?;
     }
-    let done = submit(client, PATH, files, false, wish.prune, Some(dry.digest.clone())).await?;
+    let done = submit(
+        client,
+        PATH,
+        files,
+        Apply { prune: wish.prune, expect: Some(dry.digest.clone()), ..Apply::default() },
+    )
+    .await?;
     let shown_already = removed > 0 && !wish.yes && session.out.is_text();
     if shown_already {
         session.out.text(&plan::summary(&done, false))?;
@@ -124,7 +131,10 @@ pub(crate) async fn apply_lines(
 ) -> anyhow::Result<Exit> {
     let path = if lines.is_on_call_only() { "/configuration/on_call" } else { PATH };
     let files = Files::from_configuration(lines);
-    let plan = Plan { unnamed: Vec::new(), ..submit(client, path, &files, dry_run, false, None).await? };
+    let plan = Plan {
+        unnamed: Vec::new(),
+        ..submit(client, path, &files, Apply { dry_run, ..Apply::default() }).await?
+    };
     show(session, &plan, dry_run, session.now())?;
     if dry_run {
         print_lines(session, &files.configuration)?;
@@ -138,7 +148,7 @@ pub(crate) async fn apply_quietly(
     lines: Configuration,
     dry_run: bool,
 ) -> anyhow::Result<Plan> {
-    submit(client, PATH, &Files::from_configuration(lines), dry_run, false, None).await
+    submit(client, PATH, &Files::from_configuration(lines), Apply { dry_run, ..Apply::default() }).await
 }
 
 pub(crate) fn print_lines(session: &mut Session, lines: &Configuration) -> anyhow::Result<()> {
@@ -148,7 +158,7 @@ pub(crate) fn print_lines(session: &mut Session, lines: &Configuration) -> anyho
     Ok(())
 }
 
-fn show(
+pub(crate) fn show(
     session: &mut Session,
     plan: &Plan,
     dry_run: bool,
@@ -178,16 +188,9 @@ fn confirm(session: &mut Session, removed: usize) -> anyhow::Result<()> {
     }
 }
 
-async fn submit(
-    client: &Client,
-    path: &str,
-    files: &Files,
-    dry_run: bool,
-    prune: bool,
-    expect: Option<String>,
-) -> anyhow::Result<Plan> {
-    let configuration: Configuration = files.configuration.clone();
-    let body = serde_json::to_value(Apply { configuration, dry_run, prune, expect })?;
+/// `how` has all but the configuration.
+pub(crate) async fn submit(client: &Client, path: &str, files: &Files, how: Apply) -> anyhow::Result<Plan> {
+    let body = serde_json::to_value(Apply { configuration: files.configuration.clone(), ..how })?;
     // Safe to repeat: finished changes are skipped.
     let request = Request { repeatable: true, ..Request::command(Method::POST, path, body) };
     let patient = client.with_timeouts(Timeouts { attempt: APPLY_TIMEOUT, total: APPLY_TIMEOUT });

@@ -15,6 +15,7 @@ use pd_wire::rest::feed::{Calendar, CalendarUpdate};
 use pd_wire::rest::reference::ReferenceInput;
 use serde_json::json;
 
+use super::effect::Consent;
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::incidents::view::{count_of, names};
@@ -78,6 +79,21 @@ enum Command {
     /// List calendars
     #[command(after_long_help = "Examples:\n  $ pd calendar list")]
     List,
+    /// Change the name or the users of a calendar
+    #[command(after_long_help = "Examples:\n  $ pd calendar set holidays --user ann,bob,hana")]
+    Set {
+        /// Name or id
+        #[arg(value_name = "CALENDAR")]
+        calendar: String,
+        /// New name
+        #[arg(long, value_name = "NEW")]
+        name: Option<String>,
+        /// All its users, with commas
+        #[arg(long, value_name = "USER", value_delimiter = ',')]
+        user: Vec<String>,
+        #[command(flatten)]
+        consent: Consent,
+    },
     /// Delete a calendar and its absences
     #[command(after_long_help = "Examples:\n  $ pd calendar delete holidays\n  $ pd calendar delete P1A2B3C")]
     #[command(mut_arg("name", takes(Kind::Calendar)))]
@@ -98,6 +114,27 @@ const CALENDARS: Object<Calendar> = Object::new(Kind::Calendar, &COLUMNS);
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         Command::Import(args) => import(session, args).await,
+        Command::Set { calendar, name, user, consent } => {
+            let client = session.client().await?;
+            let found = lookup::find_as::<Calendar>(&client, Kind::Calendar, &calendar).await?;
+            let users = lookup::ids(&client, Kind::User, &user)
+                .await?
+                .into_iter()
+                .map(|id| ReferenceInput::new(Kind::User, id));
+            let update = CalendarUpdate {
+                name,
+                users: (!user.is_empty()).then(|| users.collect()),
+                ..CalendarUpdate::default()
+            };
+            let request = Request::command(
+                Method::PUT,
+                format!("/calendars/{}/settings", found.head.id),
+                json!(One(update)),
+            );
+            consent
+                .submit(session, &client, request, &format!("the calendar {} changes", escape(&found.name)))
+                .await
+        }
         Command::List => CALENDARS.list(session, NamePart::default()).await,
         Command::Delete(args) => {
             let what = |it: &Calendar| format!("delete the calendar {}", escape(&it.name));

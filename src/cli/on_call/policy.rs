@@ -1,15 +1,18 @@
 //! `pd policy`: escalation policies, level by level.
 
+mod level;
+
 use std::ops::Deref;
 use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_import::layers::length;
-use pd_wire::configuration::{Configuration, Level, Policy, Target};
+use pd_wire::configuration::{Configuration, Level, Policy};
 use pd_wire::rest::escalation_policy::{EscalationPolicy, TargetLink};
 
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
+use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::{labelled, names};
 use crate::object::{Deletion, Name, NamePart, Object, head, takes};
@@ -78,6 +81,11 @@ enum Command {
     /// Show an escalation policy, level by level
     #[command(after_long_help = SHOW_EXAMPLES, mut_arg("name", takes(Kind::Policy)))]
     Show(Name),
+    /// Add, change and remove levels
+    #[command(subcommand)]
+    Level(level::Command),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::on_call::Policy>>),
     /// Delete an escalation policy that no service uses
     #[command(after_long_help = DELETE_EXAMPLES, mut_arg("name", takes(Kind::Policy)))]
     Delete(Deletion),
@@ -97,7 +105,9 @@ const POLICIES: Object<EscalationPolicy> =
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::Change(command) => command.run(session).await,
         Command::Create(args) => create(session, args).await,
+        Command::Level(command) => level::run(session, command).await,
         Command::List(args) => POLICIES.list(session, args).await,
         Command::Show(args) => POLICIES.show(session, &args).await,
         Command::Delete(args) => POLICIES.delete(session, &args).await,
@@ -138,15 +148,9 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let teams = Some(lookup::file_names(&client, Kind::Team, &args.team).await?).filter(|it| !it.is_empty());
     let mut policy = Policy { name: args.name, num_loops: args.repeat, teams, ..Policy::default() };
     for names in &args.levels {
-        let mut level = Level { delay: length(args.wait.as_secs()), ..Level::default() };
-        for name in names.split(',') {
-            let (kind, it) = lookup::find_target(&client, name).await?;
-            level.targets.push(Target {
-                user: it.email.clone(),
-                schedule: it.name.clone().filter(|_| kind == Kind::Schedule),
-            });
-        }
-        policy.levels.push(level);
+        let targets =
+            level::targets(&client, &names.split(',').map(str::to_owned).collect::<Vec<_>>()).await?;
+        policy.levels.push(Level { delay: length(args.wait.as_secs()), targets, ..Level::default() });
     }
     apply::apply_lines(
         session,

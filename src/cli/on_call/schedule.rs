@@ -1,6 +1,7 @@
 //! `pd schedule`: lists schedules, and shows one as a chart.
 
 pub(crate) mod create;
+mod layer;
 
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use pd_tui::model::read::Reference;
 use pd_wire::rest::schedule::{AbsentLayer, Entry, Schedule, Subschedule};
 
 use super::gantt::{Frame, Row, draw};
+use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::names;
 use crate::lookup;
@@ -86,9 +88,11 @@ enum Command {
     List(NamePart),
     Show(Show),
     Create(create::Create),
-    /// Add and remove layers
+    /// Add, change and remove layers
     #[command(subcommand)]
     Layer(create::LayerCommand),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::on_call::Schedule>>),
     /// Delete a schedule that no escalation policy uses
     #[command(after_long_help = DELETE_EXAMPLES, mut_arg("name", takes(Kind::Schedule)))]
     Delete(Deletion),
@@ -106,6 +110,7 @@ const SCHEDULES: Object<Schedule> =
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::Change(command) => command.run(session).await,
         Command::List(args) => SCHEDULES.list(session, args).await,
         Command::Show(args) => show(session, args).await,
         Command::Create(args) => create::create(session, args).await,

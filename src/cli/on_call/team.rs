@@ -7,9 +7,10 @@ use pd_wire::rest::team::{Member, Team};
 
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
+use crate::edit;
 use crate::error::Exit;
 use crate::lookup;
-use crate::object::{Name, NamePart, Object, head, takes, with_field};
+use crate::object::{Deletion, Name, NamePart, Object, head, takes, with_field};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -49,6 +50,14 @@ enum Command {
     /// Show a team and its members
     #[command(after_long_help = SHOW_EXAMPLES, mut_arg("name", takes(Kind::Team)))]
     Show(Name),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::on_call::Team>>),
+    /// Delete a team; its schedules and policies stay
+    #[command(
+        after_long_help = "Examples:\n  $ pd team delete platform --confirm platform",
+        mut_arg("name", takes(Kind::Team))
+    )]
+    Delete(Deletion),
 }
 
 const COLUMNS: [Column<Team>; 3] = [
@@ -61,6 +70,7 @@ const TEAMS: Object<Team> = Object::new(Kind::Team, &COLUMNS);
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::Change(command) => command.run(session).await,
         Command::Create { name, members, dry } => {
             let client = session.client().await?;
             lookup::check_new(&client, Kind::Team, &name).await?;
@@ -73,6 +83,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             )
             .await
         }
+        Command::Delete(args) => TEAMS.delete(session, &args).await,
         Command::List(args) => TEAMS.list(session, args).await,
         Command::Show(args) => {
             let client = session.client().await?;

@@ -9,6 +9,7 @@ use serde_json::json;
 use super::user::contact::{POLL_INTERVAL, RESULT_TIMEOUT, has_news};
 use super::user::describe_health;
 use crate::dry_run::DryRun;
+use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::{labelled, names};
 use crate::lookup;
@@ -64,6 +65,8 @@ enum Command {
         mut_arg("name", takes(Kind::TeamChannel))
     )]
     Test(Name),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::on_call::TeamChannel>>),
     /// Delete a team channel that no policy uses
     #[command(
         after_long_help = "Examples:\n  $ pd channel delete ops",
@@ -95,6 +98,7 @@ fn describe(channel: &TeamChannel, moment: &TimeFormat) -> String {
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::Change(command) => command.run(session).await,
         Command::Create(args) => create(session, args).await,
         Command::List(args) => CHANNELS.list(session, args).await,
         Command::Show(args) => CHANNELS.show(session, &args).await,

@@ -6,6 +6,7 @@ mod invite;
 pub(crate) mod last_resort;
 mod offboard;
 mod reach;
+mod set;
 
 use pd_base::kind::Kind;
 use pd_wire::rest::contact_method::{ContactHealth, ContactMethod};
@@ -13,9 +14,10 @@ use pd_wire::rest::notification_rule::{HandoffRule, HandoffType};
 use pd_wire::rest::reference::Linked;
 use pd_wire::rest::user::User;
 
+use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::names;
-use crate::object::{Name, NamePart, Object, head, takes, title};
+use crate::object::{Deletion, Name, NamePart, Object, head, takes, title};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -52,7 +54,15 @@ enum Command {
     Create(create::Create),
     Invite(invite::Invite),
     Login(invite::Login),
+    Set(set::Args),
+    Edit(edit::Edit<pd_wire::configuration::User>),
     Offboard(offboard::Args),
+    /// Delete a user who has no duties; `offboard` hands them over
+    #[command(
+        after_long_help = "Examples:\n  $ pd user delete bob --confirm Bob",
+        mut_arg("name", takes(Kind::User))
+    )]
+    Delete(Deletion),
     /// Add and remove contact methods
     #[command(subcommand)]
     Contact(reach::Contact),
@@ -89,6 +99,9 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         Command::Invite(args) => invite::invite(session, args).await,
         Command::Login(args) => invite::login(session, args).await,
         Command::Offboard(args) => offboard::run(session, args).await,
+        Command::Set(args) => set::run(session, args).await,
+        Command::Edit(args) => args.run(session).await,
+        Command::Delete(args) => USERS.delete(session, &args).await,
         Command::Contact(args) => reach::contact(session, args).await,
         Command::Rule(args) => reach::rule(session, args).await,
         Command::Test(args) => contact::test(session, args).await,

@@ -157,7 +157,7 @@ fn what_is_not_here_says_what_is() {
     refused("rest", "get, delete, post, put, fetch");
     refused("bs list", "pd service list");
     refused("tag list", "pd team list");
-    refused("ep create", "pd apply");
+    refused("ep create", "pd policy create");
     refused("analytics incident -j", "pd list --all -o csv");
     refused("event alert -a acknowledge -d k", "pd ack KEY");
     refused("event alert", "--summary is missing");

@@ -12,6 +12,7 @@ use serde_json::json;
 
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
+use crate::edit;
 use crate::error::Exit;
 use crate::input::file_or_stdin;
 use crate::lookup;
@@ -40,6 +41,8 @@ enum Command {
     /// List forwards, with their backlogs and problems
     #[command(after_long_help = "Examples:\n  $ pd forward list")]
     List(NamePart),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::services::Forward>>),
     /// Delete a forward, and the events that wait for it
     #[command(
         after_long_help = "Examples:\n  $ pd forward delete shop-pagerduty",
@@ -87,6 +90,7 @@ const FORWARDS: Object<Forward> = Object::new(Kind::Forward, &COLUMNS);
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::Change(command) => command.run(session).await,
         Command::Create(args) => create(session, args).await,
         Command::List(args) => FORWARDS.list(session, args).await,
         Command::Delete(args) => {

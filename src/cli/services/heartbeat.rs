@@ -11,6 +11,7 @@ use pd_wire::rest::reference::ReferenceInput;
 use serde_json::json;
 
 use crate::dry_run::DryRun;
+use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::time_cell;
 use crate::lookup;
@@ -90,6 +91,8 @@ struct List {
 enum Command {
     Create(Create),
     List(List),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::services::Heartbeat>>),
     /// Delete a heartbeat and resolve its incident
     #[command(after_long_help = DELETE_EXAMPLES, mut_arg("name", takes(Kind::Heartbeat)))]
     Delete(Removal),
@@ -124,6 +127,7 @@ fn status(heartbeat: &Heartbeat) -> Cell {
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::Change(command) => command.run(session).await,
         Command::Create(args) => create(session, args).await,
         Command::List(args) => list(session, args).await,
         Command::Delete(args) => delete(session, &args).await,

@@ -11,6 +11,7 @@ use pd_wire::rest::reference::ReferenceInput;
 use serde_json::json;
 
 use crate::dry_run::DryRun;
+use crate::edit;
 use crate::error::{CliError, Exit};
 use crate::incidents::view::names;
 use crate::lookup;
@@ -102,6 +103,8 @@ enum Command {
     #[command(after_long_help = END_EXAMPLES)]
     #[command(mut_arg("name", |name| takes(Kind::Window)(name).help(NAME_HELP)))]
     End(Removal),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::services::Window>>),
     /// Delete a future window, or end a running one for good
     #[command(after_long_help = DELETE_EXAMPLES)]
     #[command(mut_arg("name", |name| takes(Kind::Window)(name).help(NAME_HELP)))]
@@ -153,6 +156,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let what =
         |verb: &str, it: &MaintenanceWindow| format!("{verb} the maintenance window {}", escape(&it.head.id));
     match args.command {
+        Command::Change(command) => command.run(session).await,
         Command::Create(create) => create_window(session, *create).await,
         Command::List(args) => list(session, args).await,
         Command::End(args) => {

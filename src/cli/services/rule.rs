@@ -6,16 +6,20 @@ use std::path::{Path, PathBuf};
 use http::Method;
 use pd_base::kind::Kind;
 use pd_client::{Client, Request, Typed};
+use pd_wire::configuration::{Apply, Configuration};
 use pd_wire::rest::event_rule::{EventRule, RuleActions};
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::report::TrialRow;
 use serde_json::{Value, json};
 
+use crate::configuration::export;
 use crate::dry_run::DryRun;
+use crate::edit;
 use crate::error::{CliError, Exit};
 use crate::input::file_or_stdin;
 use crate::lookup;
 use crate::object::with_field;
+use crate::on_call::effect::Consent;
 use crate::on_call::report::{self, Period, figure};
 use crate::output::{Cell, Column, column, shrinking, wide};
 use crate::session::Session;
@@ -74,6 +78,9 @@ enum Command {
     )]
     Remove(Named),
     Set(Set),
+    /// Change the global rules in your editor; `pd service edit` has a service's
+    #[command(after_long_help = "Examples:\n  $ pd rule edit")]
+    Edit(Consent),
 }
 
 /// List the global rules, or those of a service, in order
@@ -261,6 +268,24 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             rules
                 .insert(at, Typed::read(if add.shadow { with_field(&rule, "shadow", &true) } else { rule })?);
             replace_rules(session, &client, &path, rules, dry).await
+        }
+        Command::Edit(consent) => {
+            let only_rules = |all: &Configuration| Configuration {
+                event_rules: all.event_rules.clone(),
+                ..Configuration::default()
+            };
+            let how = |edited: &mut Configuration| match edited.event_rules.is_some()
+                && *edited == only_rules(edited)
+            {
+                true => Ok(Apply::default()),
+                false => Err(CliError::usage(
+                    "the file must hold the rules, and nothing else",
+                    "for none, write `event_rules = []`",
+                )
+                .into()),
+            };
+            edit::edit_lines(session, &client, only_rules(&export::current(&client).await?), consent, how)
+                .await
         }
         Command::Try(args) => try_rule(session, &client, *args).await,
         Command::Enable(Named { name, of, dry }) => {

@@ -17,6 +17,7 @@ use serde_json::json;
 
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
+use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::{count_of, headline, labelled, names, time_cell};
 use crate::lookup;
@@ -118,6 +119,8 @@ enum Command {
     /// Enable services
     #[command(after_long_help = ENABLE_EXAMPLES)]
     Enable(Named),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::services::Service>>),
     /// Delete a service and its integrations
     ///
     /// Its open incidents are listed and resolved.
@@ -151,6 +154,7 @@ fn status(service: &Service) -> Cell {
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::Change(command) => command.run(session).await,
         Command::List(args) => SERVICES.list(session, args).await,
         Command::Show(args) => SERVICES.show(session, &args).await,
         Command::Create(args) => create(session, args).await,

@@ -9,6 +9,7 @@ use pd_wire::webhook::{Header, Subscription, SubscriptionUpdate};
 use serde_json::{Value, json};
 
 use crate::dry_run::DryRun;
+use crate::edit;
 use crate::error::Exit;
 use crate::lookup;
 use crate::object::{Name, NamePart, Object, Removal, takes, title, with_field};
@@ -82,6 +83,8 @@ enum Command {
     #[command(after_long_help = "Examples:\n  $ pd webhook ping tickets")]
     #[command(mut_arg("name", |name| takes(Kind::Webhook)(name).help(NAME_HELP)))]
     Ping(Name),
+    #[command(flatten)]
+    Change(Box<edit::Command<edit::services::Webhook>>),
     /// Delete a webhook subscription
     #[command(after_long_help = "Examples:\n  $ pd webhook delete tickets")]
     #[command(mut_arg("name", |name| takes(Kind::Webhook)(name).help(NAME_HELP)))]
@@ -152,6 +155,7 @@ fn describe(it: &Subscription) -> String {
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
+        Command::Change(command) => command.run(session).await,
         Command::Create(args) => create(session, *args).await,
         Command::List(args) => WEBHOOKS.list(session, args).await,
         Command::Show(args) => WEBHOOKS.show(session, &args).await,

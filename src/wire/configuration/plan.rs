@@ -16,6 +16,20 @@ pub struct Apply {
     /// Digest of the plan that was confirmed: if the plan has changed since, nothing is applied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
+    /// Delete the contact methods and integrations that the configuration's own users and services lack.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub prune_parts: bool,
+    /// Done first; the configuration has the new name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rename: Option<Rename>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Rename {
+    pub kind: pd_base::kind::Kind,
+    pub id: String,
+    pub to: String,
 }
 
 /// What applying a configuration would change, or has changed.

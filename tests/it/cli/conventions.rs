@@ -116,7 +116,7 @@ async fn the_words_of_the_community_cli_are_understood() {
     = 2
     ");
     assert_snapshot!(world.pd("auth add -o json").await.snapshot_text(), @r#"
-    ! {"error":{"code":"usage","exit":2,"hint":"`pd context add NAME --url URL --token-file FILE`, and `pd context list`","message":"`pd auth` of PagerDuty's community CLI is not supported"}}
+    ! {"error":{"code":"usage","exit":2,"hint":"`pd login URL`, `pd context add NAME --url URL --token-file FILE`, and `pd context list`","message":"`pd auth` of PagerDuty's community CLI is not supported"}}
     = 2
     "#);
     let help = world.pd("help pagerduty-cli").await.stdout;

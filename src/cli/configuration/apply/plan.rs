@@ -17,7 +17,7 @@ pub(super) fn removes(change: &Change) -> bool {
 }
 
 /// The changes and their effects, without the summary.
-pub(super) fn describe(plan: &Plan) -> String {
+pub(crate) fn describe(plan: &Plan) -> String {
     let mut lines: Vec<String> = plan.changes.iter().flat_map(change).collect();
     if !plan.effects.is_empty() {
         lines.push(String::new());

@@ -54,6 +54,7 @@ pub(super) enum LayerCommand {
         #[arg(long, value_name = "ZONE")]
         zone: Option<String>,
     },
+    Set(super::layer::Set),
     /// End a layer now
     #[command(after_long_help = "Examples:\n  $ pd schedule layer remove primary weekends --dry-run")]
     Remove(NamedLayer),
@@ -113,7 +114,10 @@ pub(super) async fn create(session: &mut Session, args: Create) -> anyhow::Resul
 }
 
 pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyhow::Result<Exit> {
-    let (LayerCommand::Add { named, .. } | LayerCommand::Remove(named)) = &command;
+    let named = match &command {
+        LayerCommand::Set(set) => return super::layer::set(session, set).await,
+        LayerCommand::Add { named, .. } | LayerCommand::Remove(named) => named,
+    };
     let client = session.client().await?;
     let found = lookup::find(&client, Kind::Schedule, &named.schedule).await?;
     let schedule = export::current(&client)
@@ -131,7 +135,9 @@ pub(super) async fn layer(session: &mut Session, command: LayerCommand) -> anyho
             let layer = rotation.layer(&client, &clock).await?;
             schedule.layers.push(Layer { name: named.name.clone(), time_zone, ..layer });
         }
-        (LayerCommand::Remove(_), Some(index)) => _ = schedule.layers.remove(index),
+        (LayerCommand::Remove(_), Some(_)) => {
+            schedule.layers.retain(|it| !it.name.eq_ignore_ascii_case(&named.name))
+        }
         (_, Some(_)) => {
             return Err(CliError::usage(format!("the layer `{name}` exists already"), hint).into());
         }
@@ -167,7 +173,12 @@ pub(crate) fn new_layer(
 }
 
 impl Rotation {
-    async fn layer(&self, client: &Client, clock: &WallClock) -> anyhow::Result<Layer> {
+    pub(super) fn is_given(&self) -> bool {
+        [&self.weekly, &self.daily, &self.working_days, &self.hourly].iter().any(|users| !users.is_empty())
+    }
+
+    /// The first user's turn is the one at the clock's time.
+    pub(super) async fn layer(&self, client: &Client, clock: &WallClock) -> anyhow::Result<Layer> {
         let units = [(&self.daily, DAY), (&self.working_days, DAY), (&self.hourly, HOUR)];
         let (names, unit) =
             units.into_iter().find(|(names, _)| !names.is_empty()).unwrap_or((&self.weekly, WEEK));

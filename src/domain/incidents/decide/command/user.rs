@@ -138,13 +138,15 @@ pub(super) fn delete(draft: &mut Draft, id: UserId) -> Result<CommandOutput, Rej
     let mut errors = Errors::default();
     for policy in draft.state.policies.referrers(id) {
         errors.add(format!(
-            "user `{}` cannot be removed as escalation policy `{}` pages it: change the policy first",
+            "user `{}` cannot be removed as escalation policy `{}` pages it: change the policy first, or use \
+             `pd user offboard`",
             user.name, policy.name
         ));
     }
     for schedule in draft.state.schedules.referrers(id).filter(|schedule| schedule.names(id, draft.now)) {
         errors.add(format!(
-            "user `{}` cannot be removed as it is on schedule `{}`: take it off the layers and overrides first",
+            "user `{}` cannot be removed as it is on schedule `{}`: take it off the layers and overrides first, or use \
+             `pd user offboard`",
             user.name, schedule.name
         ));
     }

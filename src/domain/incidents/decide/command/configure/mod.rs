@@ -4,6 +4,7 @@
 mod deletion;
 mod heartbeat;
 mod policy;
+mod rename;
 mod schedule;
 mod service;
 mod team;
@@ -76,6 +77,7 @@ fn apply_one(draft: &mut Draft, by: Agent, wanted: &Desired) -> Result<(), Rejec
         Desired::Rules(wanted) => service::apply_rules(draft, RuleScope::Global, wanted),
         Desired::Window(wanted) => window::apply(draft, by, wanted),
         Desired::Object(wanted) => object::apply(draft, wanted),
+        Desired::Renamed(kind, id, name) => rename::apply(draft, by, *kind, *id, name),
         Desired::Gone(gone) => deletion::delete(draft, by, *gone),
     }
 }

@@ -1,0 +1,132 @@
+//! The options of `set` for teams, team channels, schedules and escalation policies.
+
+use std::time::Duration;
+
+use pd_base::kind::Kind;
+use pd_client::Client;
+use pd_wire::configuration::{self as file, Member};
+
+use super::{Fields, names, set, set_duration, set_text};
+use crate::error::CliError;
+use crate::lookup;
+use crate::output::escape;
+use crate::session::Session;
+use crate::time_args::length;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Team {
+    /// Description
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+    /// Users who join, or get another role, with commas
+    #[arg(long, value_name = "USER", value_delimiter = ',')]
+    add: Vec<String>,
+    /// Their role in the team [default for new members: responder]
+    #[arg(long, value_parser = ["manager", "responder", "observer"], requires = "add")]
+    role: Option<String>,
+    /// Users who leave, with commas
+    #[arg(long, value_name = "USER", value_delimiter = ',')]
+    remove: Vec<String>,
+    /// Send a test page so long before each shift; 0s: never
+    #[arg(long, value_name = "DURATION", value_parser = length)]
+    test_before_shift: Option<Duration>,
+}
+
+impl Fields for Team {
+    type Object = file::Team;
+    const EXAMPLES: &'static str =
+        "  $ pd team set platform --add hana --remove bob\n  $ pd team set platform --name core";
+
+    async fn change(self, team: &mut file::Team, _: &Session, client: &Client) -> anyhow::Result<()> {
+        set_text(&mut team.description, self.description);
+        set_duration(&mut team.test_before_shift, self.test_before_shift);
+        let members = team.members.get_or_insert_default();
+        for user in lookup::file_names(client, Kind::User, &self.remove).await? {
+            let place = members.iter().position(|it| it.user == user);
+            members.remove(place.ok_or_else(|| {
+                CliError::not_found(format!("{} is no member", escape(&user)), "`pd team show` lists them")
+            })?);
+        }
+        for user in lookup::file_names(client, Kind::User, &self.add).await? {
+            match members.iter_mut().find(|it| it.user == user) {
+                Some(known) => set(&mut known.role, self.role.clone().map(Some)),
+                None => members.push(Member {
+                    user,
+                    role: Some(self.role.clone().unwrap_or_else(|| "responder".to_owned())),
+                }),
+            }
+        }
+        Ok(())
+    }
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct TeamChannel {
+    /// Address: an id, a URL or an e-mail address
+    #[arg(long, allow_hyphen_values = true)]
+    address: Option<String>,
+    /// Its type, if the new address has another
+    #[arg(long = "type", value_name = "TYPE", requires = "address")]
+    kind: Option<String>,
+}
+
+impl Fields for TeamChannel {
+    type Object = file::TeamChannel;
+    const EXAMPLES: &'static str = "  $ pd channel set ops --address C034EF5GH";
+
+    async fn change(self, channel: &mut file::TeamChannel, _: &Session, _: &Client) -> anyhow::Result<()> {
+        set(&mut channel.address, self.address);
+        set(&mut channel.kind, self.kind);
+        Ok(())
+    }
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Schedule {
+    /// Description
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+    /// Time zone, such as Europe/Berlin
+    #[arg(long, value_name = "ZONE")]
+    zone: Option<String>,
+    /// All teams that own it, with commas
+    #[arg(long, value_name = "TEAM", value_delimiter = ',')]
+    team: Vec<String>,
+}
+
+impl Fields for Schedule {
+    type Object = file::Schedule;
+    const EXAMPLES: &'static str = "  $ pd schedule set primary --zone Europe/London --dry-run";
+
+    async fn change(self, schedule: &mut file::Schedule, _: &Session, client: &Client) -> anyhow::Result<()> {
+        set_text(&mut schedule.description, self.description);
+        set(&mut schedule.time_zone, self.zone);
+        set(&mut schedule.teams, names(client, Kind::Team, &self.team).await?.map(Some));
+        Ok(())
+    }
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Policy {
+    /// Description
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+    /// How often all levels are repeated
+    #[arg(long, value_name = "NUMBER")]
+    repeat: Option<u8>,
+    /// All teams that own it, with commas
+    #[arg(long, value_name = "TEAM", value_delimiter = ',')]
+    team: Vec<String>,
+}
+
+impl Fields for Policy {
+    type Object = file::Policy;
+    const EXAMPLES: &'static str = "  $ pd policy set ops --repeat 2";
+
+    async fn change(self, policy: &mut file::Policy, _: &Session, client: &Client) -> anyhow::Result<()> {
+        set_text(&mut policy.description, self.description);
+        set(&mut policy.num_loops, self.repeat);
+        set(&mut policy.teams, names(client, Kind::Team, &self.team).await?.map(Some));
+        Ok(())
+    }
+}
