@@ -2,6 +2,7 @@
 
 mod ask;
 mod first_user;
+mod in_words;
 mod machine;
 mod server_settings;
 
@@ -12,7 +13,7 @@ use pd_base::integration::IntegrationKind;
 use pd_client::{Client, Request, Secret};
 use pd_import::layers::{DAY, WEEK, length};
 use pd_wire::configuration::{
-    Configuration, Integration, Layer, Level, Policy, Rule, Schedule, Service, Target, User,
+    Configuration, Grouping, Integration, Layer, Level, Policy, Rule, Schedule, Service, Target, User,
 };
 use pd_wire::status::Status;
 
@@ -32,6 +33,9 @@ use crate::session::Session;
 use crate::time_args::{self, WallClock};
 
 const WARNINGS_RULE: &str = "warnings wake";
+
+/// Longer than the 5 minutes after which Alertmanager and Grafana send the next alerts of a group.
+const GROUPING_WINDOW: Duration = Duration::from_mins(10);
 
 /// How long to wait for the first certificate.
 const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -67,7 +71,12 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let file = machine::config_file(&args.place, &client).filter(|_| ask::has_more_answers());
     let settings = file.map(|file| ServerSettings::ask(session, file, &person)).transpose()?;
     let first_user = FirstUser::find(&client, &known, &person).await?;
-    apply::apply_lines(session, &client, lines.clone(), true).await?;
+    if args.dry.is_set() {
+        apply::apply_lines(session, &client, lines.clone(), true).await?;
+    } else {
+        apply::apply_quietly(&client, lines.clone(), true).await?;
+    }
+    session.out.note(&in_words::describe(&lines));
     session.out.note(
         "events of the severity info, such as Opsgenie's P5, get low urgency, which is e-mail for new users; all others wake",
     );
@@ -80,6 +89,11 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         .map(|it| it.describe(&person))
         .chain(of_server.clone())
         .for_each(|text| session.out.note(&text));
+    if let Some(warning) =
+        in_words::unreachable(&lines, &provided_channels(&client, settings.as_ref()).await?)
+    {
+        session.out.warn(&warning);
+    }
     if args.dry.is_set() {
         return Ok(Exit::Ok);
     }
@@ -106,6 +120,20 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
     session.out.note("`pd check` names who cannot be reached yet; `pd user contact add` gives them a way");
     Ok(tested)
+}
+
+/// The channels that have a provider, now or by the settings.
+async fn provided_channels(
+    client: &Client,
+    settings: Option<&ServerSettings>,
+) -> anyhow::Result<Vec<String>> {
+    let providers = client.one::<Status>(&Request::get("/status")).await?.into_inner().process.providers;
+    let mut channels: Vec<_> = providers.into_iter().map(|provider| provider.channel).collect();
+    if let Some(deliver) = settings.map(ServerSettings::config).transpose()?.map(|config| config.deliver) {
+        channels.extend(deliver.email.map(|_| "email".to_owned()));
+        channels.extend(deliver.twilio.map(|_| "sms".to_owned()));
+    }
+    Ok(channels)
 }
 
 async fn create_team(
@@ -277,7 +305,12 @@ fn questions(session: &mut Session, known: &Configuration) -> anyhow::Result<Ans
             name: service.clone(),
             escalation_policy: name.clone(),
             urgency: Some("severity_based".to_owned()),
-            integrations: Some(vec![sender]),
+            grouping: grouping(sender),
+            integrations: Some(vec![Integration {
+                name: "monitoring".to_owned(),
+                kind: Some(sender.name().to_owned()),
+                ..Integration::default()
+            }]),
             // By severity alone, warnings would be quiet, too. That is for the team to choose.
             event_rules: Some(vec![Rule {
                 name: WARNINGS_RULE.to_owned(),
@@ -329,7 +362,16 @@ fn seconds(answer: &str) -> anyhow::Result<u64> {
         .as_secs())
 }
 
-fn sender(answer: &str) -> anyhow::Result<Integration> {
+/// These senders have an alert for each host, whose class is the name of their rule. Of others, the class may mean anything.
+fn grouping(sender: IntegrationKind) -> Option<Grouping> {
+    matches!(sender, IntegrationKind::Alertmanager | IntegrationKind::Grafana).then(|| Grouping {
+        fields: Some(vec!["class".to_owned()]),
+        within: Some(length(GROUPING_WINDOW.as_secs())),
+        any: false,
+    })
+}
+
+fn sender(answer: &str) -> anyhow::Result<IntegrationKind> {
     let kind: IntegrationKind = answer
         .parse()
         .map_err(|hint| CliError::usage(format!("`{}` is no known sender", escape(answer)), hint))?;
@@ -340,9 +382,5 @@ fn sender(answer: &str) -> anyhow::Result<Integration> {
         )
         .into());
     }
-    Ok(Integration {
-        name: "monitoring".to_owned(),
-        kind: Some(kind.name().to_owned()),
-        ..Integration::default()
-    })
+    Ok(kind)
 }

@@ -133,6 +133,34 @@ fn ten_answers_lead_to_a_test_page() {
 }
 
 #[test]
+fn the_plan_is_in_words_and_a_group_of_alerts_is_one_incident() {
+    let (rig, phone) = (start(), Server::start());
+    let answers =
+        format!("\nUTC\neve@example.org\n{}\nBob <bob@example.org>\n\n\n\nshop\nalertmanager", phone.url());
+    let said = run(&rig, &format!("echo '{answers}' | pd setup"));
+    has(
+        &said,
+        &[
+            "take turns of 7d",
+            "after 15m without an answer",
+            "one incident",
+            "warning: Bob cannot be reached yet",
+        ],
+    );
+    assert!(!said.contains("[["), "{said}");
+    let key = run(&rig, "pd service show shop --jq '.integrations[0].integration_key'");
+    let alert = |host: usize| {
+        let labels = json!({"alertname": if host < 300 { "DiskFull" } else { "Down" }, "instance": format!("host-{host}")});
+        json!({"status": "firing", "labels": labels, "fingerprint": format!("{host:016x}")})
+    };
+    let body = json!({"version": "4", "status": "firing", "groupKey": "all", "alerts": (0..301).map(alert).collect::<Vec<_>>()});
+    let path = format!("/integration/{}/enqueue", key.trim());
+    assert_eq!(rig.request("POST", &path, Some(body.to_string().as_bytes())).unwrap().status, 202);
+    assert_eq!(incident(&rig, 2)["alert_counts"]["all"], 1);
+    assert_eq!(incident(&rig, 1)["alert_counts"]["all"], 300);
+}
+
+#[test]
 fn on_a_service_of_setup_only_information_wakes_nobody() {
     let (rig, phone) = (start(), Server::start());
     let answers = format!("\nUTC\neve@example.org\n{}\n\n\n\n\nshop\nopsgenie", phone.url());
