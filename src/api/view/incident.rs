@@ -117,6 +117,7 @@ impl View<'_> {
             incidents_responders: responders.iter().map(|it| self.responder(incident, it)).collect(),
             responder_requests: self.responder_requests(incident),
             current_escalation_level: escalation.level,
+            escalation_levels: self.state.policies.get(policy).map_or(0, |policy| policy.rules.len()),
             snoozed_until: unacknowledge_at.filter(|_| *snoozed).map(Timestamp::to_iso),
             alert_grouping: group.as_ref().map(|_| "enabled".to_owned()),
             hold: hold.as_ref().map(|hold| self.hold(hold)),

@@ -52,6 +52,8 @@ pub struct Incident {
     pub service: Reference,
     pub policy: Reference,
     pub level: u8,
+    /// Whether its policy is known to have no level after this one.
+    pub is_on_last_level: bool,
     pub assignees: Vec<Reference>,
     pub acknowledged_by: Vec<Reference>,
     pub alerts: u64,
@@ -103,6 +105,7 @@ impl Incident {
             service: Reference::of(&sent.service),
             policy: Reference::of(&sent.escalation_policy),
             level: sent.current_escalation_level,
+            is_on_last_level: (1..=sent.current_escalation_level.into()).contains(&sent.escalation_levels),
             assignees: assignments.map(|assignment| Reference::of(&assignment.assignee)).collect(),
             acknowledged_by: acknowledgements.map(|ack| Reference::of(&ack.acknowledger)).collect(),
             alerts: sent.alert_counts.all,

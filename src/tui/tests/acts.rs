@@ -84,6 +84,22 @@ fn the_next_level_is_paged_only_if_it_is_meant() {
 }
 
 #[test]
+fn on_the_last_level_it_offers_to_assign() {
+    let mut world = World::new(80, 24);
+    let mut last = incident(5, "triggered", "high", "backlog grows", "queue", "ann", 3);
+    last["incident"]["escalation_levels"] = json!(1);
+    world.change(event("incident", &last));
+    world.press("e");
+    world.sees("there is no further level for #5");
+    world.happen(Message::Assignees(Ok(vec![Assignee::User(Reference {
+        id: "PBOB".into(),
+        name: "bob".into(),
+    })])));
+    world.press("<enter>");
+    assert!(matches!(world.acts()[0].action, IncidentAction::AssignUsers(_)));
+}
+
+#[test]
 fn what_is_done_already_is_not_done_again() {
     let mut world = World::new(80, 24);
     world.press("Ga");

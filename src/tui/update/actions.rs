@@ -53,11 +53,22 @@ pub(super) fn acknowledge(model: &mut Model, key: Option<Key>) {
     }
 }
 
-/// Requests a resolve or an escalation.
-pub(super) fn request(model: &mut Model, deed: IncidentAction, key: Option<Key>) {
+pub(super) fn resolve(model: &mut Model, key: Option<Key>) {
     if let Some(targets) = targets(model, is_open, "is resolved already") {
-        confirm_or_queue(model, deed, targets, key);
+        confirm(model, IncidentAction::Resolve, targets, key);
     }
+}
+
+/// Pages the next level. Where none has one, it offers to assign instead.
+pub(super) fn escalate(model: &mut Model, key: Option<Key>, commands: &mut Vec<Command>) {
+    let Some(mut targets) = targets(model, is_open, "is resolved already") else { return };
+    let all = describe_targets(&targets);
+    targets.retain(|target| model.data.incidents.get(&target.number).is_some_and(|it| !it.is_on_last_level));
+    if !targets.is_empty() {
+        return confirm(model, IncidentAction::Escalate, targets, key);
+    }
+    model.show_message(format!("there is no further level for {all}: choose who is paged instead"));
+    assign(model, commands);
 }
 
 /// `is acknowledged already by ann`
@@ -123,14 +134,14 @@ pub(super) fn merge(model: &mut Model, key: Option<Key>) {
     confirm(model, IncidentAction::Merge(into), targets, key);
 }
 
-/// Queues an action, or first asks for confirmation: for several incidents, a resolve or an escalation.
+/// Queues an action; for several incidents it first asks for confirmation.
 pub(super) fn confirm_or_queue(
     model: &mut Model,
     deed: IncidentAction,
     targets: Vec<Target>,
     key: Option<Key>,
 ) {
-    if targets.len() > 1 || matches!(deed, IncidentAction::Resolve | IncidentAction::Escalate) {
+    if targets.len() > 1 {
         confirm(model, deed, targets, key);
     } else {
         queue(model, &deed, &targets);

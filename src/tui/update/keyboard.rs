@@ -7,7 +7,6 @@ use super::moves::{self, Move};
 use super::{actions, browse, dialogue, filter, palette, screens};
 use crate::keys::{Action, Key};
 use crate::message::Command;
-use crate::model::action_queue::IncidentAction;
 use crate::model::{ConnectionState, Focus, List, Model, Overlay, Screen};
 use crate::text::count;
 use crate::theme::{Theme, ThemeName};
@@ -48,8 +47,8 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
         A::Left => focus(model, Focus::List),
         A::Right => focus(model, Focus::Timeline),
         A::Acknowledge => actions::acknowledge(model, key),
-        A::Resolve => actions::request(model, IncidentAction::Resolve, key),
-        A::Escalate => actions::request(model, IncidentAction::Escalate, key),
+        A::Resolve => actions::resolve(model, key),
+        A::Escalate => actions::escalate(model, key, commands),
         A::Assign => actions::assign(model, commands),
         A::Snooze => actions::snooze(model),
         A::Note => actions::note(model, commands),

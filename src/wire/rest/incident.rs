@@ -77,6 +77,8 @@ pub struct Incident {
     /// An addition of `pd`: the current level of the policy; 0: none was paged yet. It is not called `escalation_level`
     /// because clients send back what they received, and that would page the level again.
     pub current_escalation_level: u8,
+    /// An addition of `pd`: how many levels its policy has; 0: unknown.
+    pub escalation_levels: usize,
     /// An addition of `pd`: when its snooze ends; omitted if it is not snoozed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snoozed_until: Option<String>,

@@ -47,6 +47,7 @@ async fn an_incident_as_clients_read_it() {
         "created_at": "2026-01-01T00:00:00Z",
         "current_escalation_level": 1,
         "description": "db is down",
+        "escalation_levels": 2,
         "escalation_policy": {
           "html_url": "http://pd.test/escalation_policies/PECG7L7",
           "id": "PECG7L7",
