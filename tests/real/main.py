@@ -6,6 +6,7 @@ import tempfile
 import chats
 import clients
 import gateways
+import identity
 import monitors
 import ntfy
 import senders
@@ -22,6 +23,8 @@ RUNS = {
     "elastalert": monitors.elastalert,
     "slack-sdk": chats.slack,
     "ntfy": ntfy.run,
+    "oidc-provider": identity.oidc_provider,
+    "keycloak": identity.keycloak,
     "synapse": gateways.synapse,
     "vonage": gateways.vonage,
     "pagerduty": clients.python_pagerduty,
