@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pd_kit::rig::Rig;
 
-use super::fixture::{ContactMethod, Fixture, SOON, decoded_text};
+use super::fixture::{ContactMethod, Fixture, SOON};
 
 /// Requests a page like a browser. Returns the status, and the response with its head.
 fn browse(rig: &Rig, method: &str, path: &str, headers: &str, form: &str) -> (u16, String) {
@@ -49,7 +49,7 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
     world.rig.wait_until("the format", SOON, || world.rig.pd(&["store", "upgrade"]).status.success());
     world.trigger("db1");
 
-    let mail = decoded_text(&world.mail.wait_for(1, SOON)[0]);
+    let mail = world.mail.wait_for(1, SOON)[0].text();
     let path = link(&world.rig, &mail, "/a/");
     let token = path["/a/".len()..].to_owned();
     let rig = &world.rig;
@@ -112,7 +112,7 @@ fn links_from_before_a_restore_do_not_reach_the_incident_that_has_their_number_n
             world.rig.up();
         }
         world.trigger(&format!("db{round}"));
-        let mail = decoded_text(&world.mail.wait_for(round + 1, SOON)[round]);
+        let mail = world.mail.wait_for(round + 1, SOON)[round].text();
         let (rig, links) = (&world.rig, ["/a/", "/i/1?"].map(|start| link(&world.rig, &mail, start)));
         for path in &earlier {
             let method = if path.starts_with("/a/") { "POST" } else { "GET" };

@@ -7,7 +7,7 @@ use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use serde_json::{Value, json};
 
-use super::fixture::{SOON, decoded_text};
+use super::fixture::SOON;
 
 /// E-mail and ntfy, and a gateway for text messages that has no balance.
 fn start(mail: &smtp::Server, ntfy: &ntfy::Server) -> Rig {
@@ -83,7 +83,7 @@ fn a_test_says_what_came_of_each_contact_method() {
         assert!(told.lines().any(|it| it.starts_with(line)), "{line}: {told}");
     }
     assert!(told.contains("no balance") && told.contains("no provider for Phone is configured"), "{told}");
-    let text = decoded_text(&mail.wait_for(1, SOON)[0]);
+    let text = mail.wait_for(1, SOON)[0].text();
     assert!(text.contains("Test message: pd can reach you here"), "{text}");
     // Again at once: the same results are new ones, and sent beside the first.
     let (told, _, exit) = said(&rig.pd(&["user", "test", "-o", "json"]));

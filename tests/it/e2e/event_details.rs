@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::fixture::{ContactMethod, Fixture, SOON, decoded_text};
+use super::fixture::{ContactMethod, Fixture, SOON};
 
 /// An event about a group of two alerts, in the format of Alertmanager's PagerDuty receiver.
 fn alert_group(routing_key: &str) -> serde_json::Value {
@@ -57,7 +57,7 @@ fn a_group_of_alertmanager_is_read_by_whoever_is_paged() {
             assert!(text.lines().any(|it| it == *line), "no line `{line}` in:\n{text}");
         }
     };
-    let mail = decoded_text(&world.mail.wait_for(1, SOON)[0]);
+    let mail = world.mail.wait_for(1, SOON)[0].text();
     let (text, html) = mail.split_once("<!DOCTYPE html>").unwrap();
     holds(text, &lines);
     let link = "Runbook: <a href=\"https://runbooks.example.org/kubenodenotready\">";

@@ -138,16 +138,3 @@ impl Fixture {
         assert!(said, "pd log does not say {missing:?}:\n{log}\n{}", self.rig.output());
     }
 }
-
-/// The text of a mail, with quoted-printable decoded.
-pub(super) fn decoded_text(mail: &smtp::Mail) -> String {
-    let raw = mail.raw.replace("=\r\n", "").replace("\r\n", "\n");
-    let (mut bytes, mut rest) = (Vec::new(), raw.as_bytes());
-    while let Some((first, after)) = rest.split_first() {
-        let code = after.get(..2).filter(|_| *first == b'=').and_then(|code| std::str::from_utf8(code).ok());
-        let coded = code.and_then(|code| u8::from_str_radix(code, 16).ok());
-        bytes.push(coded.unwrap_or(*first));
-        rest = if coded.is_some() { &after[2..] } else { after };
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
-}

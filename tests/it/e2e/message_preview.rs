@@ -3,7 +3,7 @@
 use pd_kit::rig::Rig;
 use serde_json::{Value, json};
 
-use super::fixture::{ContactMethod, Fixture, SOON, decoded_text};
+use super::fixture::{ContactMethod, Fixture, SOON};
 
 /// The previews for the owner of this token.
 fn previews(rig: &Rig, token: &str, more: &[&str]) -> Vec<Value> {
@@ -35,7 +35,7 @@ fn a_preview_is_what_arrives() {
     let token = json!({"token": {"label": "ann", "user": {"id": ann, "type": "user_reference"}}});
     let made = world.rig.rest("POST", "/tokens", Some(&token));
     world.trigger("db1/disk");
-    let mail = decoded_text(&world.mail.wait_for(1, SOON)[0]);
+    let mail = world.mail.wait_for(1, SOON)[0].text();
     let (_, text) = mail.split_once("quoted-printable\n\n").unwrap();
     let (text, _) = text.split_once("\n--=_pd").unwrap();
     let shown = previews(&world.rig, made["token"]["token"].as_str().unwrap(), &["--channel", "email"]);

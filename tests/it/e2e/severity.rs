@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::fixture::{ContactMethod, Fixture, SOON, decoded_text};
+use super::fixture::{ContactMethod, Fixture, SOON};
 
 #[test]
 fn a_critical_event_after_a_warning_pages_by_the_rules_for_high_urgency() {
@@ -27,7 +27,7 @@ fn a_critical_event_after_a_warning_pages_by_the_rules_for_high_urgency() {
     send("critical");
     let told = world.webhook.wait_for(1, SOON)[0].json();
     assert_eq!(told["event"]["data"]["urgency"], "high");
-    let mail = decoded_text(&world.mail.wait_for(2, SOON)[1]);
+    let mail = world.mail.wait_for(2, SOON)[1].text();
     assert!(mail.contains("its urgency was raised"), "{mail}");
     world.wait_for_log("1", &["Urgency raised to high: an event from", "Notified ann-smith by webhook"]);
     let shown: Value = serde_json::from_str(&world.rig.ok(&["show", "1", "-o", "json"])).unwrap();
