@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
+use pd_base::zone::Zone;
 
 use super::state::State;
 use super::table::Object as _;
@@ -73,7 +74,11 @@ fn changed_ranges(
     if before.layers != after.layers || before.time_zone != after.time_zone {
         for layer in before.layers.iter().chain(&after.layers) {
             let rounds = layer.turn.saturating_mul(u32::try_from(2 * layer.users.len()).unwrap_or(u32::MAX));
-            let ahead = |start: Timestamp| Span { start, end: start.plus(rounds.max(LAYERS_AHEAD)) };
+            // Up to a handoff, so that the last shift that is shown is a whole one.
+            let zone = Zone::named_or_utc(layer.time_zone.as_ref().unwrap_or(&after.time_zone));
+            let end =
+                |start: Timestamp| layer.turn(&zone, start.plus(rounds.clamp(LAYERS_AHEAD, AHEAD_MAX))).0.end;
+            let ahead = |start: Timestamp| Span { start, end: end(start) };
             ranges.extend(
                 layer.end.filter(|end| *end > now).into_iter().chain([layer.start.max(now)]).map(ahead),
             );

@@ -69,7 +69,7 @@ impl Layer {
     }
 
     /// The turn at `at`, and the index of its user.
-    pub(super) fn turn(&self, zone: &Zone, at: Timestamp) -> (Span, usize) {
+    pub(crate) fn turn(&self, zone: &Zone, at: Timestamp) -> (Span, usize) {
         if self.users.iter().all(|user| *user == self.users[0]) {
             return (Span::ALWAYS, 0);
         }
