@@ -274,3 +274,25 @@ fn times_of_the_day_are_read_without_a_day() {
         assert!(time_of_day(typed).is_err(), "{typed}");
     }
 }
+
+#[test]
+fn days_count_whole_and_times_as_they_are() {
+    let (clock, zone) = (WallClock::of(Some("Europe/Berlin"), None, at(FRIDAY)).unwrap(), berlin());
+    for (typed, expected) in [
+        ("dec 28..jan 3", "Mon 28 Dec 00:00, Mon 04 Jan 00:00"),
+        ("Dec 28 – Jan 3", "Mon 28 Dec 00:00, Mon 04 Jan 00:00"),
+        ("2026-12-28 to 2027-01-03", "Mon 28 Dec 00:00, Mon 04 Jan 00:00"),
+        ("dec 14..dec 20", "Mon 14 Dec 00:00, Mon 21 Dec 00:00"),
+        ("tomorrow", "Sat 19 Dec 00:00, Sun 20 Dec 00:00"),
+        ("monday..wednesday", "Mon 21 Dec 00:00, Thu 24 Dec 00:00"),
+        ("monday 18:00..23:00", "Mon 21 Dec 18:00, Mon 21 Dec 23:00"),
+        ("monday 22:00..2:00", "Mon 21 Dec 22:00, Tue 22 Dec 02:00"),
+        ("..sunday", "Fri 18 Dec 18:48, Mon 21 Dec 00:00"),
+    ] {
+        let (start, end) = clock.parse_days(typed).unwrap_or_else(|error| panic!("{typed}: {error}"));
+        assert_eq!(format!("{}, {}", short_time(start, &zone), short_time(end, &zone)), expected, "{typed}");
+    }
+    for typed in ["monday 18:00", "2027-01-03..2026-12-28", "soon"] {
+        assert!(clock.parse_days(typed).is_err(), "{typed}");
+    }
+}

@@ -22,6 +22,7 @@ use crate::id::IncidentNumber;
 use crate::incident::{NotifyOutcome, PageId};
 use crate::incidents::fact::Fact;
 use crate::incidents::input::Input;
+use crate::notice::Notice;
 use crate::notify::{self, NotificationId};
 use crate::policy::Strategy;
 use crate::purpose::Purpose;
@@ -373,11 +374,18 @@ fn describe_fact(world: &World, fact: &Fact) -> Option<String> {
         Fact::FallbackPaged { number, user, .. } => format!("{number:?} last resort {}", world.name(*user)),
         Fact::UserPaged(paged) => {
             let again = if paged.may_repeat { " (maybe again)" } else { "" };
-            let low = if paged.urgency == Urgency::Low { " (low)" } else { "" };
+            let low = if paged.urgency == Urgency::Low && !matches!(paged.purpose, Purpose::Notice(_)) {
+                " (low)"
+            } else {
+                ""
+            };
             let what = match paged.purpose {
                 Purpose::Responder => "ask",
                 Purpose::Reminder => "remind",
                 Purpose::StatusUpdate { .. } => "tell",
+                Purpose::Notice(Notice::ShiftGained(_)) => "shift to",
+                Purpose::Notice(Notice::ShiftLost(_)) => "shift from",
+                Purpose::Notice(Notice::Handoff { .. }) => "handoff to",
                 _ => "page",
             };
             format!("{what} {}{low}{again}", world.name(paged.recipient.assume_user()))

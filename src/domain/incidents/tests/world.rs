@@ -16,7 +16,10 @@ use crate::incidents::evolve::evolve;
 use crate::incidents::fact::Fact;
 use crate::incidents::input::Input;
 use crate::incidents::state::State;
+use crate::notice::Notice;
 use crate::policy::{Strategy, Target};
+use crate::purpose::Purpose;
+use crate::schedule::Span;
 use crate::schedule::changes::{LayerFields, ScheduleChange};
 use crate::sealed::{Sealed, SealedKey};
 use crate::service::RoutingKey;
@@ -44,6 +47,11 @@ pub(crate) struct World {
 
 pub(crate) fn key() -> RoutingKey {
     RoutingKey::from_random([7; 16])
+}
+
+/// From one hour after the start to another.
+pub(crate) fn hours(start: u64, end: u64) -> Span {
+    Span { start: START.plus(Duration::from_hours(start)), end: START.plus(Duration::from_hours(end)) }
 }
 
 pub(crate) fn sealed(text: &str) -> Sealed {
@@ -260,6 +268,43 @@ impl World {
         }
         self.now = self.now.max(then);
         all
+    }
+
+    /// Executes an operation that must succeed.
+    #[track_caller]
+    pub(crate) fn accepts(&mut self, user: Option<&str>, ask: Operation) {
+        let result = self.submit(user, ask);
+        assert!(matches!(result, CommandResult::Done(_)), "{result:?}");
+    }
+
+    /// Executes an operation that must be rejected with this in the reason.
+    #[track_caller]
+    pub(crate) fn rejects(&mut self, user: Option<&str>, ask: Operation, reason: &str) {
+        let result = self.submit(user, ask);
+        assert!(
+            matches!(&result, CommandResult::Rejected(why) if why.to_string().contains(reason)),
+            "{result:?}"
+        );
+    }
+
+    /// Who is on call in a schedule at so many hours after the start.
+    pub(crate) fn on_call(&self, schedule: &str, hours: &[u64]) -> String {
+        let schedule = self.state.resolve_schedule(&self.state.schedules[&self.schedule_id(schedule)]);
+        let at = |hour: &u64| schedule.on_call(START.plus(Duration::from_hours(*hour)));
+        Vec::from_iter(hours.iter().map(|hour| at(hour).map_or("nobody", |it| self.name(it.user)))).join(" ")
+    }
+
+    /// Takes the notices out of the log.
+    pub(crate) fn take_notices(&mut self) -> Vec<(String, Notice)> {
+        let notice = |(_, fact)| match fact {
+            Fact::UserPaged(paged) => match paged.purpose {
+                Purpose::Notice(notice) => Some((paged.recipient.assume_user(), notice)),
+                _ => None,
+            },
+            _ => None,
+        };
+        let notices = std::mem::take(&mut self.log).into_iter().filter_map(notice);
+        notices.map(|(user, notice)| (self.name(user).to_owned(), notice)).collect()
     }
 
     pub(crate) fn drop_contacts(&mut self, name: &str) {

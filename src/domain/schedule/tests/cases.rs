@@ -300,3 +300,19 @@ fn a_handoff_that_the_clocks_skip_is_at_the_change_and_one_that_comes_twice_at_t
          Mon 30 02:30 nobody",
     );
 }
+
+#[test]
+fn a_layer_keeps_the_hours_of_its_own_zone_when_the_schedules_clocks_change() {
+    check(
+        "Europe/Berlin; ann every 7d from 2026-03-23 00:00; bob every 7d from 2026-03-23 01:00 daily 08:00+12h zone Asia/Singapore",
+        "2026-03-28 00:00",
+        "2026-03-31 00:00",
+        "Sat 28 00:00 ann
+         Sat 28 01:00 bob
+         Sat 28 13:00 ann
+         Sun 29 01:00 bob
+         Sun 29 14:00 ann
+         Mon 30 02:00 bob
+         Mon 30 14:00 ann",
+    );
+}

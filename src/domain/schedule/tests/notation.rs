@@ -1,7 +1,7 @@
 //! A short notation for schedules and their shifts.
 //!
 //! `ann bob every 7d from 2026-01-05 09:00` is a layer; ` daily 22:00+8h` and ` Mon 09:00+8h` restrict it, ` until
-//! <time>` ends it. `override eve 2026-01-06 12:00 + 3h` is an override, `away ann 2026-01-06 00:00 + 1d` an absence.
+//! <time>` ends it, ` zone <name>` gives it its own. `override eve 2026-01-06 12:00 + 3h` is an override, `away ann 2026-01-06 00:00 + 1d` an absence.
 //! Layers are written from the lowest to the highest, times by the local clock.
 
 use std::time::Duration;
@@ -115,6 +115,7 @@ fn layer(zone: &Zone, id: LayerId, text: &str) -> Layer {
                 layer.start = instant(zone, &time());
                 layer.rotation_virtual_start = layer.start;
             }
+            "zone" => layer.time_zone = words.next().map(Into::into),
             "counted-from" => layer.rotation_virtual_start = instant(zone, &time()),
             "until" => layer.end = Some(instant(zone, &time())),
             day => layer.restrictions.push(restriction(day, words.next().unwrap())),

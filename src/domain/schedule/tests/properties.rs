@@ -154,3 +154,23 @@ proptest! {
         }
     }
 }
+
+proptest! {
+    #[test]
+    fn a_change_of_a_rotation_leaves_the_present_turn_to_its_user(
+        (mut schedule, _) in schedules(),
+        hour in 0..600u64,
+        [add, remove] in prop::array::uniform2(prop::sample::subsequence(NAMES.map(user).to_vec(), 0..3)),
+    ) {
+        let (absences, now) = (Absences::default(), at(hour));
+        schedule.layers.truncate(1);
+        schedule.overrides.clear();
+        let on_call = |schedule: &Schedule| ResolvedSchedule::new(schedule, &absences).on_call(now).map(|it| it.user);
+        if let Some(before) = on_call(&schedule).filter(|user| !remove.contains(user)) {
+            let change = crate::schedule::rotation::RotationChange { order: Vec::new(), add, remove };
+            let zone = pd_base::zone::Zone::named_or_utc(&schedule.time_zone);
+            schedule.layers[0].users = schedule.layers[0].users_after(&change, &zone, now);
+            prop_assert_eq!(on_call(&schedule), Some(before));
+        }
+    }
+}
