@@ -103,6 +103,8 @@ mutants! {
     OutdatedResolveApplies,
     /// A trigger opens an incident although its sender has reported the end of that problem.
     OutdatedTriggerOpens,
+    /// A user who is away is paged although colleagues are there.
+    AwayIgnored,
     /// Truncated slots are not sealed: an append there is reported as successful.
     NoSealOnTruncation,
     /// A door accepts all that its store accepts, however far behind the stages are.

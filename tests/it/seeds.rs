@@ -95,6 +95,7 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::EventCancelledByResolve, 1, Mode::Answers),
     (Mutant::OutdatedResolveApplies, 1, Mode::Senders),
     (Mutant::OutdatedTriggerOpens, 1, Mode::Senders),
+    (Mutant::AwayIgnored, 1, Mode::Senders),
 ];
 
 /// Bugs found by unit tests instead: those below the trait for journals, which the simulation replaces, those that need

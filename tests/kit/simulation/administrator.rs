@@ -1,11 +1,16 @@
 //! An administrator who takes rights away while messages are unanswered, and has messages sent that only inform; or who
-//! replaces the keys that senders use, and chooses the last resort.
+//! replaces the keys that senders use, chooses the last resort, and lets users go away, cover for each other and leave.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use pd_domain::command::{Actor, Operation, UserChange};
+use pd_domain::cover::Offer;
 use pd_domain::incidents::state::State;
+use pd_domain::offboarding::{duties, propose};
+use pd_domain::schedule::Span;
+use pd_domain::schedule::rotation::RotationChange;
 use pd_domain::service::RoutingKey;
 use pd_domain::user::Role;
 
@@ -14,7 +19,7 @@ use super::rng::Rng;
 use super::simulation_run::SimulationRun;
 
 /// Chooses what the administrator does next.
-type Choice = fn(&State, &Rng) -> Option<Vec<Operation>>;
+type Choice = fn(&State, Timestamp, &Rng) -> Option<Vec<Operation>>;
 
 pub(super) async fn run(town: Arc<SimulationRun>, choose: Choice) {
     let (chance, turn) = (town.chance.fork(), town.wake_order.turn());
@@ -23,7 +28,7 @@ pub(super) async fn run(town: Arc<SimulationRun>, choose: Choice) {
         let Some((_, door)) = town.random_door(&chance) else { continue };
         let state = Arc::clone(&door.stages.incidents.state.borrow());
         let actor = Actor { user: state.account.as_ref().map(|account| account.fallback_user), token: None };
-        for operation in choose(&state, &chance).unwrap_or_default() {
+        for operation in choose(&state, town.clock.now(), &chance).unwrap_or_default() {
             town.trace.log("owner", 0, || format!("submits {operation:?}"));
             // The checks read from the journal whether it was done.
             let _result = door.gate.within(door.commands.submit(actor, None, operation)).await;
@@ -32,7 +37,7 @@ pub(super) async fn run(town: Arc<SimulationRun>, choose: Choice) {
     }
 }
 
-pub(super) fn change_rights_or_inform(state: &State, chance: &Rng) -> Option<Vec<Operation>> {
+pub(super) fn change_rights_or_inform(state: &State, _: Timestamp, chance: &Rng) -> Option<Vec<Operation>> {
     let named = |name: &str| state.users.values().find(|user| *user.name == *name);
     if chance.permille(500) {
         let user = named(chance.pick::<&str>(&PAGED))?;
@@ -48,7 +53,11 @@ pub(super) fn change_rights_or_inform(state: &State, chance: &Rng) -> Option<Vec
 }
 
 /// Senders keep their old key, whose overlap outlasts the run: their alerts must go on as if nothing had happened.
-pub(super) fn replace_key_or_last_resort(state: &State, chance: &Rng) -> Option<Vec<Operation>> {
+pub(super) fn replace_key_or_last_resort(
+    state: &State,
+    _: Timestamp,
+    chance: &Rng,
+) -> Option<Vec<Operation>> {
     if chance.permille(500) {
         let user = state.users.values().nth(chance.index(state.users.len()))?.id;
         return Some(vec![Operation::ChooseLastResort { user }]);
@@ -57,4 +66,36 @@ pub(super) fn replace_key_or_last_resort(state: &State, chance: &Rng) -> Option<
     let random = std::array::from_fn(|_| chance.next_u64().to_le_bytes()[0]);
     let (routing_key, overlap) = (RoutingKey::from_random(random), Duration::from_hours(24));
     Some(vec![Operation::ReplaceRoutingKey { service, id, routing_key, overlap }])
+}
+
+pub(super) fn change_shifts(state: &State, now: Timestamp, chance: &Rng) -> Option<Vec<Operation>> {
+    let (user, schedule) =
+        (state.users.values().nth(chance.index(state.users.len()))?, state.schedules.values().next()?);
+    let (user, is_owner) = (user.id, user.role == Role::Owner);
+    let span = Span { start: now, end: now.plus(chance.millis(20_000, 200_000)) };
+    Some(match chance.below(12) {
+        0..=5 => vec![Operation::GoAway { user, span }],
+        6 => vec![Operation::ComeBack { user, span }],
+        7..=8 => {
+            let user = state.resolve_schedule(schedule).on_call(now)?.user;
+            let offer =
+                Offer { schedule: schedule.id, user, shifts: vec![span], asked: Vec::new(), note: "".into() };
+            let number = state.cover_requests.get_max().map_or(1, |(number, _)| number + 1);
+            vec![Operation::AskForCover(Box::new(offer)), Operation::AcceptCover { number }]
+        }
+        9..=10 => {
+            let layer = schedule.layers.last()?;
+            let (remove, add) = [user].into_iter().partition(|user| layer.users.contains(user));
+            let change = RotationChange { order: Vec::new(), add, remove };
+            vec![Operation::ChangeRotation { schedule: schedule.id, layers: vec![layer.id], change }]
+        }
+        _ if is_owner || state.users.len() < 5 => Vec::new(),
+        _ => {
+            let heir = propose(state, user, None, now);
+            let successors = duties(state, user, now)
+                .into_iter()
+                .map(|duty| (duty, heir.filter(|_| duty.needs_successor(state, user, now))));
+            vec![Operation::Offboard { user, successors: successors.collect() }]
+        }
+    })
 }

@@ -21,6 +21,7 @@ use pd_domain::incidents::fact::Fact;
 use pd_domain::incidents::input::Input;
 use pd_domain::incidents::state::{State, StoredObject};
 use pd_domain::policy::{Strategy, Target};
+use pd_domain::schedule::changes::{LayerFields, ScheduleChange};
 use pd_domain::sealed::SealedKey;
 use pd_domain::service::{RoutingKey, UrgencyRule};
 use pd_domain::subscriber::Endpoint;
@@ -65,6 +66,7 @@ pub(super) fn installation(mode: Mode) -> &'static Installation {
         Mode::Senders => NEWEST_FORMAT.get_or_init(|| {
             let mut builder = InstallationBuilder::new().in_first_format();
             builder.execute(Operation::EnableFormat { format: format::NEWEST });
+            builder.add_schedule();
             builder.build()
         }),
         Mode::Answers => WITH_ANSWERS.get_or_init(|| InstallationBuilder::new().with_answers()),
@@ -122,6 +124,32 @@ impl InstallationBuilder {
         let gap = self.policy("gap", 2, &[(30, &[dan]), (50, &[eve, owner])]);
         self.service("wiki", gap, Some(seconds(60)), None);
         self
+    }
+
+    /// The users of the policy `long` take turns on its first level. The first handoff is two minutes after the start.
+    fn add_schedule(&mut self) {
+        let policy = self.state.policies.values().find(|policy| &*policy.name == "long").unwrap().clone();
+        let named = |name: &str| self.state.users.values().find(|user| *user.name == *name).unwrap().id;
+        let layer = LayerFields {
+            id: None,
+            name: None,
+            start: START,
+            end: None,
+            users: PAGED.map(named).to_vec(),
+            rotation_virtual_start: START.minus(Duration::from_mins(13)),
+            turn: Duration::from_mins(15),
+            restrictions: Vec::new(),
+            working_days: None,
+            time_zone: None,
+        };
+        let (name, time_zone) = (Some("turns".into()), Some("UTC".into()));
+        let new = ScheduleChange { name, time_zone, layers: Some(vec![layer]), ..ScheduleChange::default() };
+        let schedule = self.create(Operation::CreateSchedule(Box::new(new)));
+        let mut rules =
+            Vec::from_iter(policy.rules.iter().map(|rule| level(rule.delay, rule.targets.clone())));
+        rules[0].targets = vec![Target::Schedule(schedule.into())];
+        let change = Box::new(PolicyChange { rules: Some(rules), ..PolicyChange::default() });
+        self.execute(Operation::UpdatePolicy { id: policy.id, change });
     }
 
     fn with_answers(mut self) -> Installation {
@@ -275,12 +303,8 @@ impl InstallationBuilder {
     }
 
     fn policy(&mut self, name: &str, loops: u8, levels: &[(u64, &[UserId])]) -> PolicyId {
-        let level = |(after, users): &(u64, &[UserId])| EscalationRuleFields {
-            id: None,
-            delay: Duration::from_secs(*after),
-            targets: users.iter().map(|user| Target::User(*user)).collect(),
-            strategy: Strategy::AssignToEveryone,
-            channels: Vec::new(),
+        let level = |(after, users): &(u64, &[UserId])| {
+            level(Duration::from_secs(*after), users.iter().copied().map(Target::User).collect())
         };
         PolicyId::from(self.create(Operation::CreatePolicy(Box::new(PolicyChange {
             name: Some(name.into()),
@@ -322,5 +346,15 @@ impl InstallationBuilder {
         let key = RoutingKey::from_random(random);
         self.keys.push(key);
         key
+    }
+}
+
+fn level(delay: Duration, targets: Vec<Target>) -> EscalationRuleFields {
+    EscalationRuleFields {
+        id: None,
+        delay,
+        targets,
+        strategy: Strategy::AssignToEveryone,
+        channels: Vec::new(),
     }
 }

@@ -128,6 +128,7 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
     }
     if mode == Mode::Senders {
         tokio::spawn(administrator::run(Arc::clone(&town), administrator::replace_key_or_last_resort));
+        tokio::spawn(administrator::run(Arc::clone(&town), administrator::change_shifts));
     }
     tokio::spawn(restoring::run(Arc::clone(&town)));
     let mut looks = 0u64;

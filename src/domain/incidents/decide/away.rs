@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use super::escalation::begins_anew;
@@ -18,7 +19,7 @@ pub(super) fn in_escalation(
     policy: &EscalationPolicy,
     now: Timestamp,
 ) -> Away {
-    if state.absences.is_empty() {
+    if state.absences.is_empty() || mutants::is(Mutant::AwayIgnored) {
         return Away::Paged;
     }
     Away::in_levels(state, &policy.rules, &unreached(incident), now)

@@ -187,7 +187,9 @@ impl MessageChecks {
     fn contained_notifications(&self, claim: &Claim, message: &Message) -> Vec<NotificationId> {
         let about = |id: &&NotificationId| {
             let number = self.paged.get(&id.page()).and_then(|(number, _)| number.as_ref());
-            message.about().iter().any(|about| Some(&about.incident.number) == number)
+            // A notice is a message of its own.
+            (number.is_none() && **id == id_of(message))
+                || message.about().iter().any(|about| Some(&about.incident.number) == number)
         };
         claim.ids.iter().filter(about).copied().collect()
     }

@@ -15,6 +15,7 @@ mod overload_checks;
 mod reports;
 mod restored;
 mod sender_order;
+mod shifts;
 mod stores;
 mod subscriptions;
 
@@ -214,6 +215,7 @@ impl Checker {
             self.forwards.record_fact(state, fact);
             self.subscriptions.record_fact(state, fact);
             found.extend(self.rules.check_fact(state, fact));
+            found.extend(shifts::check_fact(state, fact));
             self.doors.decided(state, fact);
             self.keys.decided(state, fact, seq);
             self.order.record_fact(state, fact);
