@@ -16,6 +16,7 @@ use pd_domain::incidents::evolve::evolve;
 use pd_domain::incidents::fact::Fact;
 use pd_domain::incidents::snapshot;
 use pd_domain::incidents::state::State;
+use pd_domain::notice::Notice;
 use pd_domain::notify;
 use pd_pipeline::door::{self, DoorRegistration};
 use pd_pipeline::stage::{Body, FORMAT};
@@ -104,6 +105,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
             "6/answers-incidents.jsonl",
             "6/order-incidents.jsonl",
             "6/production-incidents.jsonl",
+            "6/team-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );
@@ -138,6 +140,7 @@ fn snapshots_of_incidents_are_read() {
     records.extend(lines("3/links-snapshot.jsonl"));
     records.extend(lines("6/answers-snapshot.jsonl"));
     records.extend(lines("6/production-snapshot.jsonl"));
+    records.extend(lines("6/team-snapshot.jsonl"));
     let parsed: Vec<snapshot::Record> =
         records.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
     let again: Vec<Value> = parsed.iter().map(|record| serde_json::to_value(record).unwrap()).collect();
@@ -207,6 +210,7 @@ fn commands_are_read() {
         "6/consent-commands.jsonl",
         "6/answers-commands.jsonl",
         "6/production-commands.jsonl",
+        "6/team-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))
@@ -214,6 +218,13 @@ fn commands_are_read() {
     .collect();
     let operations: Vec<_> = commands.iter().map(|command| &command.operation).collect();
     assert_eq!(serialized_names(&operations), names(Operation::VARIANTS));
+}
+
+#[test]
+fn notices_are_read() {
+    let notices: Vec<Notice> =
+        lines("6/team-notices.jsonl").iter().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert_eq!(serialized_names(&notices).len(), variant_names("src/domain/notice.rs", "Notice").len());
 }
 
 #[test]
