@@ -25,5 +25,6 @@ mod seeds;
 mod senders;
 mod stage;
 mod store;
+mod team;
 mod tui;
 mod watch;

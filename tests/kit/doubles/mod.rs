@@ -8,6 +8,7 @@ pub mod gateway;
 pub mod http;
 mod json;
 pub mod ntfy;
+pub mod oidc;
 pub mod pushover;
 pub mod relay;
 mod server;

@@ -31,6 +31,13 @@ impl Rig {
         file.set_len(file.metadata().unwrap().len() + by.as_secs()).unwrap();
     }
 
+    /// A line for [`shell`](Self::shell), after which commands have the server's clock.
+    pub fn share_clock(&self) -> String {
+        let shared =
+            self.env_vars.iter().filter(|(name, _)| name == "LD_PRELOAD" || name.starts_with("CLOCK_"));
+        shared.map(|(name, value)| format!("export {name}='{value}'\n")).collect()
+    }
+
     fn load_clock_shim(&mut self, variable: &str, value: &str) {
         static BUILT: OnceLock<PathBuf> = OnceLock::new();
         let flags = ["-shared", "-fPIC", "-fvisibility=hidden"];

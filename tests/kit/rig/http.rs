@@ -17,7 +17,7 @@ pub struct Connection {
 #[derive(Clone, Debug)]
 pub struct Response {
     pub status: u16,
-    /// Names are in lower case.
+    /// Names are in lower case. Several cookies are lines of one value.
     pub headers: BTreeMap<String, String>,
     pub body: Vec<u8>,
 }
@@ -75,9 +75,12 @@ impl Connection {
         if let Some(body) = body {
             request += &format!("content-type: application/json\r\ncontent-length: {}\r\n", body.len());
         }
-        let mut bytes = format!("{request}\r\n").into_bytes();
-        bytes.extend_from_slice(body.unwrap_or_default());
-        self.stream.get_mut().write_all(&bytes)?;
+        self.send(&request, body.unwrap_or_default())
+    }
+
+    /// `head` has all lines before the empty one.
+    pub(super) fn send(&mut self, head: &str, body: &[u8]) -> io::Result<Response> {
+        self.stream.get_mut().write_all(&[head.as_bytes(), b"\r\n", body].concat())?;
         self.read_response()
     }
 
@@ -89,7 +92,12 @@ impl Connection {
         loop {
             let line = self.read_line()?;
             let Some((name, value)) = line.split_once(':') else { break };
-            headers.insert(name.to_ascii_lowercase(), value.trim().to_owned());
+            let (name, value) = (name.to_ascii_lowercase(), value.trim());
+            let earlier = headers.remove(&name).filter(|_| name == "set-cookie");
+            headers.insert(
+                name,
+                earlier.map_or_else(|| value.to_owned(), |earlier| format!("{earlier}\n{value}")),
+            );
         }
         let body = if headers.get("transfer-encoding").is_some_and(|coding| coding == "chunked") {
             self.read_chunks()?

@@ -1,6 +1,7 @@
 //! Runs the real binary: a server with its own home directory, requests to it, kills and power cuts.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+pub mod browser;
 mod clock;
 pub mod disk_faults;
 pub mod http;

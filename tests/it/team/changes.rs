@@ -1,0 +1,151 @@
+//! `set`, `edit` and `delete`, swaps, and standing subscriptions.
+
+use std::collections::BTreeSet;
+
+use super::{Office, has};
+
+const TEAM: &str = "
+    for name in bob cleo dan; do pd user create $name@example.org --zone UTC; done
+    pd team create ops bob cleo; pd schedule create primary --weekly bob,cleo,dan --at 'monday 9:00' --zone UTC
+    pd policy create ops primary bob; pd service create shop --policy ops";
+
+fn office() -> Office {
+    // A Tuesday.
+    let office = Office::open_at(Some("2041-01-08T12:00:00Z"), "");
+    office.run(TEAM);
+    office
+}
+
+#[test]
+fn every_kind_is_changed_renamed_edited_and_deleted_by_the_same_verbs() {
+    let office = office();
+    office.run(
+        "pd channel create list email ops@example.org; pd heartbeat create backup --service shop --period 1d
+         pd maintenance create move --service shop --start 'saturday 22:00' --for 2h
+         pd webhook create http://127.0.0.1:9/hook --description tickets
+         pd forward create shop alertmanager http://127.0.0.1:9 --name copy",
+    );
+    // So that nothing refers to what is deleted.
+    for (kind, name, options, in_file) in [
+        ("forward", "copy", "--address http://127.0.0.1:19", "127.0.0.1:19"),
+        ("webhook", "tickets", "--event resolved --service shop", "[\"incident.resolved\"]"),
+        ("maintenance", "move", "--until 'sunday 23:00' --zone UTC", "01-13T23:00"),
+        ("heartbeat", "backup", "--period 12h --paused yes", "period = \"12h\""),
+        ("channel", "list", "--address all@example.org", "all@example.org"),
+        ("service", "shop", "--urgency low --group-by class --group-within 7m", "within = \"7m\""),
+        ("policy", "ops", "--repeat 3", "num_loops = 3"),
+        ("schedule", "primary", "--description nights", "nights"),
+        ("team", "ops", "--add dan --role observer", "observer"),
+    ] {
+        let (set, before) = (format!("pd {kind} set {name} {options}"), office.run("pd export"));
+        has(&office.run(&format!("{set} --dry-run")), &["1 to change", "nothing was done"]);
+        assert_eq!(office.run("pd export"), before, "{kind}");
+        assert!(!before.contains(in_file), "{kind}: {before}");
+        has(&office.run(&format!("{set}; pd export")), &[in_file]);
+        has(&office.run(&set), &["nothing changes"]);
+        let ids =
+            || BTreeSet::from_iter(office.run(&format!("pd {kind} list -q")).lines().map(str::to_owned));
+        let known = ids();
+        office.run(&format!(
+            "pd {kind} set {name} --name second; EDITOR='sed -i s/second/third/' pd {kind} edit second"
+        ));
+        assert_eq!(ids(), known, "{kind}: it is the same object");
+        let asks_again = office.run(&format!("pd {kind} delete --help")).contains("--confirm");
+        office.run(&format!("pd {kind} delete third {}", if asks_again { "--confirm third" } else { "" }));
+        assert!(!office.run("pd export").contains("third"), "{kind}");
+    }
+}
+
+#[test]
+fn levels_members_and_layers_are_changed_by_commands() {
+    let office = office();
+    let levels = "pd policy show ops --jq '[.escalation_rules[] | [.escalation_delay_in_minutes, .targets[].summary]] | tojson'";
+    office.run("pd policy level add ops cleo --at 2 --wait 5m; pd policy level set ops 3 --add dan --remove bob --wait 7m");
+    has(&office.run(levels).to_lowercase(), &[r#""primary"],[5,"cleo"],[7,"dan"]]"#]);
+    has(
+        &office.run(&format!("pd policy level remove ops 1 -q; {levels}")).to_lowercase(),
+        &[r#"[[5,"cleo"],[7,"dan"]]"#],
+    );
+    has(&office.ends(5, "pd policy level remove ops 3"), &["there is no level 3"]);
+    let members = office
+        .run("pd team set ops --remove bob -q >/dev/null; pd team show ops --jq '.members[].user.summary'");
+    assert_eq!(members, "cleo\n");
+    let weeks = || {
+        let script =
+            "pd schedule show primary --since 2041-01-08T13:00 --days 21 | grep ^final | cut -f 4 | xargs";
+        office.run(script).trim().to_lowercase()
+    };
+    has(
+        &office.run("pd schedule layer set primary --remove cleo --dry-run"),
+        &["moves from", "nothing was done"],
+    );
+    assert_eq!(weeks(), "bob cleo dan bob");
+    office.run("pd schedule layer set primary --order dan,cleo,bob");
+    assert_eq!(weeks(), "bob dan cleo bob");
+    office.run("pd schedule layer set primary --remove dan");
+    assert_eq!(weeks(), "bob cleo bob cleo");
+}
+
+#[test]
+fn an_edit_that_cannot_be_applied_changes_nothing_and_keeps_the_text() {
+    let office = office();
+    let said = office.ends(1, "TMPDIR=$HOME EDITOR='sed -i s/cleo@/nobody@/' pd schedule edit primary");
+    has(&said, &["nobody@example.org", "your text is in"]);
+    has(&office.run("cat pd-*.toml; pd export --only schedules"), &["nobody@", "cleo@"]);
+    has(&office.ends(2, "EDITOR=false pd team edit ops"), &["nothing was done"]);
+}
+
+#[test]
+fn users_change_themselves_but_not_their_role() {
+    let office = office();
+    office.hire("eva", "--role limited_user");
+    has(
+        &office.run("as eva pd user set me --zone tokyo --name 'Eva Lin'; pd user show eva"),
+        &["Eva Lin", "Asia/Tokyo"],
+    );
+    office.ends(4, "as eva pd user set me --role admin");
+    office.ends(4, "as eva pd service set shop --urgency low");
+    office.ends(4, "as eva pd away tomorrow --user bob");
+    has(
+        &office.run("EDITOR='sed -i s/limited_user/observer/' pd user edit eva; pd user show eva"),
+        &["observer"],
+    );
+    has(&office.ends(1, "pd user delete bob --confirm bob"), &["pd user offboard"]);
+    office.run("pd user delete eva --confirm 'Eva Lin'");
+}
+
+#[test]
+fn an_undo_after_a_swap_takes_the_swap_back_and_both_are_told() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    office.run("pd ack 1; pd override swap primary --user bob --with cleo");
+    office.told("cleo", "You are on call for primary from now");
+    office.told("bob", "You are no longer on call for primary from now");
+    has(&office.run("pd undo"), &["swap"]);
+    office.told("bob", "You are on call for primary from now");
+    assert_eq!(
+        office.run("pd show 1 --jq .status; pd override list primary --since tomorrow -q"),
+        "acknowledged\n"
+    );
+}
+
+#[test]
+fn who_only_watches_gets_status_updates_and_the_weekly_report() {
+    let office = office();
+    office.hire("boss", "--role observer --zone UTC");
+    office.run("as boss pd subscribe --service shop; pd service create lab --policy ops");
+    office.trigger("shop", "disk full");
+    office.trigger("lab", "a fan");
+    office.told("bob", "disk full");
+    office.run("pd update 2 'it is loud'; pd update 1 'orders are slow'; pd ack 1 2");
+    has(&office.told("boss", "disk full"), &["orders are slow"]);
+    office.run("as boss pd subscribe --report --service shop");
+    office.told("boss", "The week of 31 December: 0 incidents");
+    office.go_to("2041-01-14T08:01:00Z");
+    has(
+        &office.told("boss", "The week of 7 January: 1 incident"),
+        &["shop: 1 incident, acknowledged after", "1 interruption"],
+    );
+    office.run("as boss pd subscribe --service shop --remove; pd update 1 'all is well'");
+    assert_eq!(office.untold().iter().find(|it| it.starts_with("boss")), None);
+}

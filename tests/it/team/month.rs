@@ -1,0 +1,166 @@
+//! A month of eight people in two zones, by commands alone.
+
+use pd_kit::doubles::ntfy;
+use pd_kit::rig::browser::Browser;
+
+use super::{LIMIT, Office, has, link};
+
+const BERLIN: [&str; 4] = ["anke", "bob", "cleo", "dan"];
+const SINGAPORE: [&str; 4] = ["eva", "fen", "gus", "ida"];
+
+#[test]
+fn a_team_runs_itself_for_a_month() {
+    // A Monday.
+    let (office, phones) = (Office::open_at(Some("2041-01-07T13:00:00Z"), ""), ntfy::Server::start());
+    set_up(&office, &phones);
+    for step in [somebody_joins, a_holiday, a_cover, a_handoff, another_rotation, somebody_leaves] {
+        step(&office, &phones);
+        has(&office.run("pd check --strict"), &["ok"]);
+        assert_eq!(office.untold(), [""; 0], "nobody is told what does not concern them");
+    }
+}
+
+fn set_up(office: &Office, phones: &ntfy::Server) {
+    office.run(
+        "pd user set me --name anke --email anke@example.org --zone Europe/Berlin; pd team create ops anke
+         pd user contact add me email anke@example.org; pd user contact remove me console
+         pd user rule add me email; pd user rule add me email --urgency low; pd user invite anke",
+    );
+    join(office, phones, "anke");
+    for (names, zone) in [(&BERLIN[1..], "Europe/Berlin"), (&SINGAPORE, "Asia/Singapore")] {
+        for name in names {
+            office.run(&format!("pd user invite {name}@example.org --name {name} --zone {zone} --team ops"));
+            join(office, phones, name);
+        }
+    }
+    office.run(
+        "pd schedule create sun --team ops --zone Europe/Berlin --weekly anke,bob,cleo,dan --at 'monday 13:00'
+         pd schedule layer add sun asia --zone Asia/Singapore --weekly eva,fen,gus,ida --hours 8-20
+         pd policy create ops sun bob,fen --wait 10m; pd service create shop --policy ops
+         pd service set default --policy ops; pd service set pd --policy ops; pd policy delete default --confirm default",
+    );
+    has(&office.run("pd check --strict"), &["ok"]);
+    assert_eq!(on_call(office, "2041-01-08T07:30+08:00"), "anke");
+    assert_eq!(on_call(office, "2041-01-08T08:30+08:00"), "eva");
+}
+
+fn on_call(office: &Office, at: &str) -> String {
+    let list =
+        office.run(&format!("pd oncall --at {at} --jq '.[] | select(.schedule != null) | .user.summary'"));
+    list.trim().to_lowercase()
+}
+
+/// Each has got shifts, and lost others.
+fn told_of_shifts(office: &Office, names: &[&str]) {
+    for name in names {
+        office.told(name, "You are on call for sun");
+        office.told(name, "You are no longer on call for sun");
+    }
+}
+
+/// From the invitation to a test page that is answered, and a terminal that is signed in.
+fn join(office: &Office, phones: &ntfy::Server, name: &str) {
+    has(&office.run("pd check || true"), &[&format!("{name} was invited")]);
+    let mut browser = Browser::default();
+    let invitation = browser.open(&link(&office.told(name, "anke invites you"), "/login/link/"));
+    let own = browser.press(&invitation, "Sign in", &[]);
+    let own = browser.press(&own, "Add it", &[("ntfy", &format!("{}/{name}", phones.url()))]);
+    has(&office.run("pd check || true"), &["has signed in, but answered no test page"]);
+    browser.press(&own, "Send me a test page", &[]).shows(200, &["A test page is on its way"]);
+    office.told(name, "est");
+    let test_page = || phones.published().into_iter().find(|it| it["topic"] == name);
+    office.rig.wait_until("the telephone rings", LIMIT, || test_page().is_some());
+    let page = browser.open(test_page().unwrap()["click"].as_str().unwrap());
+    let again = browser.press(&page, "It reached me", &[]);
+    browser.press(&again, "Acknowledge", &[]);
+    browser.open(&office.url("/me")).shows(200, &["You answered a test"]);
+    office.run(&format!("as {name} pd login $(pd user login {name} --jq .url)"));
+}
+
+fn somebody_joins(office: &Office, phones: &ntfy::Server) {
+    office.run("as anke pd user invite 'hana <hana@example.org>' --team ops --zone Europe/Berlin");
+    join(office, phones, "hana");
+    office.run("as anke pd schedule layer set sun Rotation --add hana");
+    assert_eq!(on_call(office, "2041-01-07T20:00Z"), "anke");
+    has(&office.told("hana", "You are on call for sun from Mon 4 Feb 13:00"), &["anke made this change"]);
+    told_of_shifts(office, &["bob", "cleo", "dan"]);
+}
+
+fn a_holiday(office: &Office, _: &ntfy::Server) {
+    let shown = office.run("as bob pd away 'jan 14..jan 20' --dry-run");
+    has(
+        &shown,
+        &["moves from bob to cleo", "cleo is on call for sun on 14 days in a row", "nothing was done"],
+    );
+    office.run("as bob pd away 'jan 14..jan 20'");
+    office.told("cleo", "You are on call for sun from Mon 14 Jan 13:00");
+    office.go_to("2041-01-15T14:00:00Z");
+    // The second level names Bob.
+    office.trigger("shop", "disk full");
+    office.told("cleo", "disk full");
+    office.run("pd escalate 1");
+    office.told("fen", "disk full");
+    has(&office.run("as cleo pd ack 1; pd explain 1"), &["bob", "away"]);
+}
+
+fn a_cover(office: &Office, _: &ntfy::Server) {
+    office.run("as cleo pd cover ask 'jan 18 18:00..23:00' --note 'a concert'");
+    let asked = ["anke", "dan", "hana", "eva", "fen", "gus", "ida"]
+        .map(|name| office.told(name, "Can you cover for cleo"));
+    has(&asked[1], &["from Fri 18 Jan 18:00", "a concert"]);
+    has(&asked[3], &["from Sat 19 Jan 01:00", "Asia/Singapore"]);
+    office.go_to("2041-01-15T15:00:00Z");
+    let mut browser = Browser::default();
+    let [dan, hana] = [1, 2].map(|place| browser.open(&link(&asked[place], "/cover/")));
+    browser.press(&dan, "Take it", &[]).shows(200, &["It is yours"]);
+    browser.press(&hana, "Take it", &[]).shows(409, &["dan has taken these shifts already"]);
+    has(&office.ends(1, "as hana pd cover accept 1"), &["dan has taken"]);
+    office.told("cleo", "dan is");
+    assert_eq!(on_call(office, "2041-01-18T20:00+01:00"), "dan");
+}
+
+fn a_handoff(office: &Office, _: &ntfy::Server) {
+    office.run("as cleo pd snooze 1 --for 20h; as cleo pd handoff --note 'the disk is ordered'");
+    office.go_to("2041-01-16T00:01:00Z");
+    has(&office.run("pd oncall"), &["fen"]);
+    has(
+        &office.told("fen", "1 incident is open, and cleo has left a note"),
+        &["the disk is ordered", "#1 snoozed until"],
+    );
+    office.run("as fen pd resolve 1");
+}
+
+fn another_rotation(office: &Office, _: &ntfy::Server) {
+    office.go_to("2041-01-22T02:00:00Z");
+    let change =
+        "as anke pd schedule layer set sun asia --daily ida,eva,fen,gus --hours 8-20 --from 'jan 28 8:00'";
+    has(&office.run(&format!("{change} --dry-run")), &["moves from ida to eva", "nothing was done"]);
+    office.run(change);
+    let days = ["22", "28", "29", "30"].map(|day| on_call(office, &format!("2041-01-{day}T12:00+08:00")));
+    assert_eq!(days, ["gus", "ida", "eva", "fen"]);
+    told_of_shifts(office, &SINGAPORE);
+}
+
+fn somebody_leaves(office: &Office, _: &ntfy::Server) {
+    office.go_to("2041-02-05T02:00:00Z");
+    office.trigger("shop", "queue grows");
+    office.told("ida", "queue grows");
+    office.run("pd assign 2 --to fen");
+    office.told("fen", "queue grows");
+    office.run("as fen pd ack 2");
+    let plan = office.run("as anke pd user offboard fen --give 2=gus --dry-run");
+    has(
+        &plan,
+        &[
+            "layer asia: the others move up",
+            "level 2 of ops",
+            "incident #2 queue grows: gus",
+            "the session in",
+        ],
+    );
+    office.run("as anke pd user offboard fen --give 2=gus --yes");
+    assert_eq!(on_call(office, "2041-02-05T12:00+08:00"), "ida");
+    office.told("gus", "queue grows");
+    told_of_shifts(office, &["eva", "gus", "ida"]);
+    has(&office.ends(4, "as fen pd list"), &["token"]);
+}

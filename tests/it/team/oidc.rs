@@ -1,0 +1,161 @@
+//! Signing in at an identity provider: the shapes of the large ones' tokens, and bad tokens.
+
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::doubles::oidc::{Account, CLIENT_ID, CLIENT_SECRET, Server, Signature};
+use pd_kit::rig::browser::{Browser, Page};
+use serde_json::{Value, json};
+
+use super::sign_in::{ask_for_code, signed_in};
+use super::{Office, has};
+
+const ROLES: &str = "[oidc.roles]\nadmin = ['leads']\nuser = ['ops']";
+
+struct Company {
+    office: Office,
+    provider: Server,
+    attempts: std::cell::Cell<u8>,
+    _secret: tempfile::NamedTempFile,
+}
+
+impl Company {
+    /// With the user Bob.
+    fn new(path: &str, settings: &str) -> Self {
+        let (provider, secret) = (Server::start(path), tempfile::NamedTempFile::new().unwrap());
+        std::fs::write(&secret, format!("{CLIENT_SECRET}\n")).unwrap();
+        let (issuer, file) = (provider.issuer(), secret.path().display());
+        let office = Office::open(&format!(
+            "trusted_proxies = ['127.0.0.1']\n[oidc]\nname = 'Work'\nissuer = '{issuer}'\nclient_id = '{CLIENT_ID}'\n\
+             client_secret_file = '{file}'\n{settings}"
+        ));
+        office.run("pd user create 'Bob <bob@example.org>' --role observer");
+        Self { office, provider, attempts: 0.into(), _secret: secret }
+    }
+
+    fn sign_in(&self, claims: Value) -> Page {
+        self.sign_in_as(Account { claims, ..Account::default() })
+    }
+
+    /// Each time from another address, since attempts are limited.
+    fn sign_in_as(&self, account: Account) -> Page {
+        self.provider.vouch_for(account);
+        let headers =
+            format!("x-forwarded-for: 10.0.0.{}\r\n", self.attempts.replace(self.attempts.get() + 1));
+        let mut browser = Browser { headers, ..Browser::default() };
+        let page = browser.open(&self.office.url("/me"));
+        let page = browser.follow(&page, "Sign in with Work");
+        assert_eq!(browser.cookies.contains_key("pd"), page.status == 200, "{}", page.text());
+        page
+    }
+
+    fn role(&self, name: &str) -> String {
+        self.office.run(&format!("pd user show {name} --jq .role")).trim().to_owned()
+    }
+}
+
+fn bob(more: &Value) -> Value {
+    let mut claims = json!({"sub": "1", "email": "bob@example.org", "email_verified": true});
+    claims.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    claims
+}
+
+#[test]
+fn entra_confirms_no_address_and_may_leave_the_groups_out() {
+    let company = Company::new("/tenant/v2.0", &format!("trust_email = true\n{ROLES}"));
+    let account = json!({"sub": "a", "oid": "o-1", "preferred_username": "Bob@example.org", "groups": ["ops", "other"]});
+    company.sign_in(account).shows(200, &["Bob"]);
+    assert_eq!(company.role("bob"), "user");
+    // Another registration of the application, a new address, and over 200 groups.
+    let overage =
+        json!({"sub": "b", "oid": "o-1", "email": "robert@example.org", "_claim_names": {"groups": "src1"}});
+    company.provider.replace_key();
+    company.sign_in(overage).shows(200, &["Bob"]);
+    assert_eq!(company.role("bob"), "user");
+    let namesake = json!({"sub": "c", "oid": "o-2", "email": "bob@example.org", "groups": ["leads"]});
+    company.sign_in(namesake).shows(403, &["connected to another account"]);
+}
+
+#[test]
+fn google_has_no_groups_and_accounts_of_anybody() {
+    let company = Company::new("", "domain = 'example.org'");
+    company.sign_in(bob(&json!({}))).shows(403, &["does not belong to example.org"]);
+    company.sign_in(bob(&json!({"hd": "example.org", "azp": CLIENT_ID}))).shows(200, &["Bob"]);
+    assert_eq!(company.role("bob"), "observer");
+    let stranger = bob(&json!({"sub": "2", "email": "eve@example.org", "hd": "example.org"}));
+    company.sign_in(stranger).shows(403, &["ask an administrator for an invitation"]);
+}
+
+#[test]
+fn okta_has_the_profile_and_the_groups_only_at_its_other_endpoint() {
+    let company = Company::new("/oauth2/default", ROLES);
+    let hana = |sub: &str, groups: &[&str]| Account {
+        claims: json!({"sub": "00u1", "ver": 1, "amr": ["pwd"]}),
+        user_info: Some(
+            json!({"sub": sub, "email": "hana@example.org", "email_verified": true, "name": "Hana <b>",
+            "zoneinfo": "Asia/Tokyo", "groups": groups}),
+        ),
+        ..Account::default()
+    };
+    company.sign_in_as(hana("00u2", &["leads"])).shows(403, &["another account"]);
+    company.sign_in_as(hana("00u1", &["Everyone"])).shows(403, &["no group of [oidc.roles]"]);
+    company.sign_in_as(hana("00u1", &["ops", "leads"])).shows(200, &["Hana <b>"]);
+    has(&company.office.run("pd user show hana"), &["admin", "Asia/Tokyo", "hana@example.org"]);
+    company.sign_in_as(hana("00u1", &["ops"])).shows(200, &[]);
+    assert_eq!(company.role("hana"), "user");
+}
+
+#[test]
+fn authentik_confirms_no_address_so_users_connect_their_accounts() {
+    let company = Company::new("/application/o/pd/", "");
+    let claims = bob(&json!({"email_verified": false}));
+    company.sign_in(claims.clone()).shows(403, &["no confirmed e-mail address", "trust_email"]);
+    let mut browser = signed_in(&company.office, "bob");
+    let own = browser.open(&company.office.url("/me"));
+    browser.follow(&own, "Connect your account at Work").shows(200, &["Bob"]);
+    company.sign_in(claims.clone()).shows(200, &["Bob"]);
+    for (signature, cure) in [
+        (Signature::ByClientSecret, "choose a signing key"),
+        (Signature::Encrypted, "remove the encryption key"),
+    ] {
+        company
+            .sign_in_as(Account { claims: claims.clone(), signature, ..Account::default() })
+            .shows(403, &[cure]);
+    }
+}
+
+#[test]
+fn bad_tokens_are_refused_with_the_reason() {
+    let (company, now) = (Company::new("", ""), SystemClock::new().now().as_millis() / 1000);
+    for (claims, reason) in [
+        (json!({"iss": "https://other.example"}), "is from `https://other.example`"),
+        (json!({"iss": null}), "is from ``"),
+        (json!({"aud": "other"}), "another application"),
+        (json!({"aud": [CLIENT_ID, "other"], "azp": "other"}), "another application"),
+        (json!({"nonce": "earlier"}), "another sign-in"),
+        (json!({"nonce": null}), "another sign-in"),
+        (json!({"iat": now - 4000, "exp": now - 400}), "this server's clock shows"),
+        (json!({"nbf": now + 1800}), "this server's clock shows"),
+        (json!({"exp": null}), "no times"),
+        (json!({"sub": ""}), "names no account"),
+    ] {
+        company.sign_in(bob(&claims)).shows(403, &[reason]);
+    }
+    for signature in [Signature::Forged, Signature::ByEncryptionKey, Signature::None] {
+        company
+            .sign_in_as(Account { claims: bob(&json!({})), signature, ..Account::default() })
+            .shows(403, &["signed"]);
+    }
+    let callback = company.office.url("/login/oidc/callback?code=stolen&state=guessed");
+    Browser::default().open(&callback).shows(403, &["did not begin in this browser"]);
+    assert_eq!(company.office.run("pd session list -q"), "");
+    company.sign_in(bob(&json!({"iat": now + 60}))).shows(200, &["Bob"]);
+}
+
+#[test]
+fn a_provider_that_is_away_keeps_nobody_out() {
+    let (mut company, mut browser) = (Company::new("", ""), Browser::default());
+    company.provider.go_away();
+    company.office.rig.restart();
+    company.sign_in(bob(&json!({}))).shows(503, &["Work does not work", "sign in with a code instead"]);
+    let (page, code, _) = ask_for_code(&company.office, &mut browser, "bob");
+    browser.press(&page, "Sign in", &[("code", &code)]).shows(200, &["Bob"]);
+}

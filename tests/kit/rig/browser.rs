@@ -1,0 +1,137 @@
+//! What a browser does without scripts: it keeps cookies, follows redirects and links, and sends forms.
+
+use std::collections::BTreeMap;
+
+use url::{Position, Url, form_urlencoded};
+
+use super::http::Connection;
+
+const REDIRECTS_MAX: usize = 10;
+
+#[derive(Clone, Debug, Default)]
+pub struct Browser {
+    /// Of all hosts.
+    pub cookies: BTreeMap<String, String>,
+    /// Further lines of each request's head.
+    pub headers: String,
+}
+
+#[derive(Clone, Debug)]
+pub struct Page {
+    pub url: Url,
+    pub status: u16,
+    pub html: String,
+}
+
+impl Page {
+    /// Asserts the status, and that these are in the text.
+    #[track_caller]
+    pub fn shows(&self, status: u16, parts: &[&str]) -> &Self {
+        let text = self.text();
+        assert!(
+            self.status == status && parts.iter().all(|it| text.contains(it)),
+            "{} {}: {text}",
+            self.status,
+            self.url
+        );
+        self
+    }
+
+    pub fn text(&self) -> String {
+        let body = self.html.rsplit("</style>").next().unwrap();
+        unescape(
+            &body
+                .split('<')
+                .map(|part| part.split_once('>').map_or(part, |(_, text)| text))
+                .collect::<String>(),
+        )
+    }
+}
+
+impl Browser {
+    pub fn open(&mut self, url: &str) -> Page {
+        self.load(url.parse().unwrap(), None)
+    }
+
+    #[track_caller]
+    pub fn follow(&mut self, page: &Page, label: &str) -> Page {
+        let link =
+            element(&page.html, "a", label).unwrap_or_else(|| panic!("no link {label}: {}", page.text()));
+        self.load(page.url.join(&attribute(link, "href").unwrap()).unwrap(), None)
+    }
+
+    /// Types into the fields with these names, and presses the first button whose label begins with this.
+    #[track_caller]
+    pub fn press(&mut self, page: &Page, label: &str, typed: &[(&str, &str)]) -> Page {
+        let mut forms = page.html.split("<form").skip(1).map(|form| form.split("</form>").next().unwrap());
+        let found = forms.find_map(|form| Some((form, element(form, "button", label)?)));
+        let (form, button) = found.unwrap_or_else(|| panic!("no button {label}: {}", page.text()));
+        let mut fields: BTreeMap<_, _> = tags(form, "input")
+            .chain([button])
+            .filter_map(|tag| Some((attribute(tag, "name")?, attribute(tag, "value").unwrap_or_default())))
+            .collect();
+        for (name, text) in typed {
+            assert!(
+                fields.insert((*name).to_owned(), (*text).to_owned()).is_some(),
+                "no field {name}: {form}"
+            );
+        }
+        let target = page.url.join(&attribute(form, "action").unwrap_or_default()).unwrap();
+        let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
+        self.load(target, Some((page.url.origin().ascii_serialization(), body)))
+    }
+
+    /// `form` is the origin of its page, and its fields.
+    fn load(&mut self, mut url: Url, mut form: Option<(String, String)>) -> Page {
+        for _ in 0..REDIRECTS_MAX {
+            let (host, path) =
+                (&url[Position::BeforeHost..Position::AfterPort], &url[Position::BeforePath..]);
+            let cookies =
+                Vec::from_iter(self.cookies.iter().map(|(name, value)| format!("{name}={value}"))).join("; ");
+            let head = format!("{path} HTTP/1.1\r\nhost: {host}\r\ncookie: {cookies}\r\n{}", self.headers);
+            let (head, body) = match form.take() {
+                None => (format!("GET {head}"), String::new()),
+                Some((origin, body)) => {
+                    let kind = "content-type: application/x-www-form-urlencoded";
+                    (
+                        format!(
+                            "POST {head}origin: {origin}\r\n{kind}\r\ncontent-length: {}\r\n",
+                            body.len()
+                        ),
+                        body,
+                    )
+                }
+            };
+            let answer = Connection::open(host).unwrap().send(&head, body.as_bytes()).unwrap();
+            for cookie in answer.header("set-cookie").lines() {
+                let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
+                self.cookies.insert(name.to_owned(), value.to_owned());
+            }
+            self.cookies.retain(|_, value| !value.is_empty());
+            if !(301..=303).contains(&answer.status) {
+                return Page { url, status: answer.status, html: String::from_utf8(answer.body).unwrap() };
+            }
+            url = url.join(answer.header("location")).unwrap();
+        }
+        panic!("too many redirects, at last to {url}");
+    }
+}
+
+/// What follows the name of each such tag.
+fn tags<'a>(html: &'a str, name: &'a str) -> impl Iterator<Item = &'a str> {
+    html.split('<').filter_map(move |tag| tag.strip_prefix(name).filter(|rest| rest.starts_with([' ', '>'])))
+}
+
+fn element<'a>(html: &'a str, name: &'a str, label: &str) -> Option<&'a str> {
+    tags(html, name).find(|tag| tag.split_once('>').is_some_and(|(_, text)| text.starts_with(label)))
+}
+
+fn attribute(tag: &str, name: &str) -> Option<String> {
+    let (_, rest) = tag.split('>').next()?.split_once(&format!(" {name}=\""))?;
+    rest.split('"').next().map(unescape)
+}
+
+fn unescape(html: &str) -> String {
+    let entities = [("&#34;", "\""), ("&#39;", "'"), ("&#60;", "<"), ("&#62;", ">"), ("&#38;", "&")];
+    entities.into_iter().fold(html.to_owned(), |text, (entity, sign)| text.replace(entity, sign))
+}
