@@ -40,7 +40,7 @@ fn blocks(text: &str) -> Vec<Block> {
 }
 
 /// The README and the pages that continue it. Their commands run in this order.
-const GUIDE: [&str; 12] = [
+const GUIDE: [&str; 14] = [
     "README.md",
     "docs/getting-started.md",
     "docs/events.md",
@@ -53,6 +53,8 @@ const GUIDE: [&str; 12] = [
     "docs/senders.md",
     "docs/moving-in.md",
     "docs/reports.md",
+    "docs/team.md",
+    "docs/sign-in.md",
 ];
 
 fn guide_blocks(kind: &str) -> Vec<String> {

@@ -228,6 +228,86 @@ const ROWS: &[(&str, &[Row])] = &[
         ],
     ),
     (
+        "Teams",
+        &[
+            (
+                "users who are told of one change",
+                "domain/incidents/decide/page",
+                "NOTICES_MAX",
+                "those whose shifts change first are told",
+            ),
+            (
+                "how far ahead changed shifts are told",
+                "domain/incidents/moved_shifts",
+                "AHEAD_MAX",
+                "nobody is told",
+            ),
+            ("requests for cover", "domain/incidents/decide/command/cover", "REQUESTS_MAX", REFUSED),
+            (
+                "the time that one of them offers",
+                "domain/incidents/decide/command/cover",
+                "LENGTH_MAX",
+                REFUSED,
+            ),
+            ("users whom it asks", "domain/incidents/decide/command/cover", "ASKED_MAX", REFUSED),
+            (
+                "characters of a note for the handoff",
+                "domain/incidents/decide/command/schedule",
+                "NOTE_MAX",
+                REFUSED,
+            ),
+            (
+                "duties of a user who leaves",
+                "domain/incidents/decide/command/offboarding",
+                "DUTIES_MAX",
+                REFUSED,
+            ),
+            (
+                "subscriptions of a user",
+                "domain/incidents/decide/command/preferences",
+                "SUBSCRIPTIONS_MAX",
+                REFUSED,
+            ),
+            (
+                "users who subscribe to status updates",
+                "domain/incidents/decide/command/preferences",
+                "WATCHERS_MAX",
+                REFUSED,
+            ),
+            ("a calendar at a URL", "api/calendars/by_url", "BYTES_MAX", "it keeps its earlier absences"),
+        ],
+    ),
+    (
+        "Signing in",
+        &[
+            (
+                "attempts of one client in a minute",
+                "api/sign_in/mod",
+                "ATTEMPTS_PER_MINUTE",
+                "429; links that are valid still work",
+            ),
+            ("codes that work and were sent one way", "domain/sign_in", "SENT_MAX", "no further one is sent"),
+            (
+                "unused codes to a telephone in a day",
+                "domain/incidents/decide/command/sign_in",
+                "TO_TELEPHONE_MAX",
+                "they go by mail",
+            ),
+            (
+                "sessions of a user",
+                "domain/incidents/decide/command/sign_in",
+                "SESSIONS_MAX",
+                "the one that was unused for longest ends",
+            ),
+            (
+                "requests to sign in at once",
+                "server/listen/request_limits",
+                "SIGN_INS_MAX",
+                "503; other requests are not affected",
+            ),
+        ],
+    ),
+    (
         "Configuration",
         &[
             ("contact methods of a user", "domain/incidents/decide/command/user", "METHODS_MAX", REFUSED),
@@ -569,7 +649,12 @@ impl Evaluator<'_> {
     }
 
     fn factor(&mut self) -> u64 {
-        for (call, times) in [("Duration::from_secs(", 1_000), ("Duration::from_millis(", 1), ("(", 1)] {
+        for (call, times) in [
+            ("Duration::from_hours(", 3_600_000),
+            ("Duration::from_secs(", 1_000),
+            ("Duration::from_millis(", 1),
+            ("(", 1),
+        ] {
             if self.accept(call) {
                 let value = self.sum() * times;
                 assert!(self.accept(")"), "not understood: {}", self.text);

@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 
 use futures_util::FutureExt as _;
-use pd_api::routes::{Route, SelfService, table};
+use pd_api::routes::{Route, SelfService, page_table, table};
 use pd_domain::access::Access;
+use pd_domain::command::Operation;
+use pd_domain::format;
 use pd_domain::user::Role;
 use serde_json::{Value, json};
 
@@ -140,6 +142,34 @@ async fn everybody_looks_after_themselves_and_nobody_else() {
 }
 
 #[tokio::test]
+async fn absences_subscriptions_codes_and_cover_are_ones_own() {
+    let world = Fixture::new();
+    world.submit(Operation::EnableFormat { format: format::NEWEST });
+    let (ann, _) = create_user(&world, "ann", "limited_user", None).await;
+    let away = json!({"absence": {"start": "2026-02-01T00:00:00Z", "end": "2026-02-02T00:00:00Z"}});
+    let (me, token) = create_user(&world, "bob", "limited_user", None).await;
+    for (method, path, body, status) in [
+        ("POST", "absences", away, 200),
+        ("DELETE", "absences", json!({}), 200),
+        ("PUT", "preferences", json!({"preferences": {}}), 200),
+        ("POST", "sign_in_codes", json!({}), 201),
+    ] {
+        send(&world, &token, &format!("{method} /users/{me}/{path}"), body.clone()).await.expect(status);
+        send(&world, &token, &format!("{method} /users/{ann}/{path}"), body).await.error(403);
+    }
+    let schedule = json!({"schedule": {"name": "s", "time_zone": "UTC", "schedule_layers": []}});
+    let schedule =
+        world.call("POST", "/schedules", Some(schedule)).await.expect(201)["schedule"]["id"].take();
+    let of_ann = json!({"cover_request": {"schedule": {"id": schedule}, "user": {"id": ann}}});
+    send(&world, &token, "POST /cover_requests", of_ann).await.error(403);
+    let (_, manager) = create_user(&world, "cleo", "user", None).await;
+    let promotion =
+        json!({"configuration": {"users": [{"email": "cleo@example.org", "name": "cleo", "role": "admin"}]}});
+    let (_, error) = send(&world, &manager, "POST /configuration/without_users", promotion).await.error(400);
+    assert!(error.contains("users are not taken here"), "{error}");
+}
+
+#[tokio::test]
 async fn a_token_makes_none_that_may_more() {
     let world = Fixture::new();
     let eve = world.first_id("users").await;
@@ -168,6 +198,10 @@ async fn a_token_makes_none_that_may_more() {
     let later = json!({"token": {"label": "f", "expires_at": "2026-02-08T00:00:00Z"}});
     let (_, error) = send(&world, &third, "POST /tokens", later).await.error(400);
     assert!(error.contains("token.expires_at"), "{error}");
+    // Nor can such tokens start a session.
+    for limited in [&second, &third] {
+        send(&world, limited, &format!("POST /users/{me}/sign_in_codes"), json!({})).await.error(403);
+    }
     // Users may delete their own tokens, but not those of others.
     let own = made["token"]["id"].as_str().unwrap();
     assert_eq!(send(&world, &second, &format!("DELETE /tokens/{own}"), json!({})).await.status, 204);
@@ -184,9 +218,12 @@ async fn a_token_makes_none_that_may_more() {
 fn access_table() -> String {
     let columns = [Access::Observe, Access::Respond, Access::Configure, Access::Administer];
     let mut paths: BTreeMap<&str, (Vec<Vec<&str>>, Vec<String>)> = BTreeMap::new();
-    for Route { method, path, access, self_service: own, .. } in table() {
+    for Route { method, path, access, self_service: own, .. } in table().into_iter().chain(page_table()) {
         let (methods, for_oneself) = paths.entry(path).or_insert_with(|| (vec![Vec::new(); 4], Vec::new()));
-        methods[columns.iter().position(|it| *it == access).unwrap()].push(method);
+        match columns.iter().position(|it| *it == access) {
+            Some(column) => methods[column].push(method),
+            None => for_oneself.push(method.to_owned()),
+        }
         if let Some(SelfService::OwnPath(what) | SelfService::CheckedByHandler(what)) = own {
             for_oneself.push(format!("{method}: {what}"));
         }
