@@ -39,6 +39,7 @@ mod telephone;
 mod text;
 mod transports;
 pub mod twilio;
+pub mod web_push;
 pub mod webhook;
 
 use pd_domain::channel::Channel;
@@ -65,6 +66,7 @@ static DRIVERS: [Driver; Channel::ALL.len()] = [
     telegram::DRIVER,
     slack::DRIVER,
     teams::DRIVER,
+    web_push::DRIVER,
 ];
 
 fn driver_of(channel: Channel) -> &'static Driver {

@@ -22,6 +22,7 @@ fn loudness(channel: Channel, message: &Message) -> Option<Vec<Value>> {
             let request = Request { message, id: "", channel, to: "ann", callback_url: "", report_url: "" };
             (document(request, &Content::of(message)), &["urgency", "severity", "status"])
         }
+        Channel::WebPush => (json!(crate::web_push::Payload::new(message)), &["loud"]),
         Channel::Email
         | Channel::Webhook
         | Channel::Subscription

@@ -51,6 +51,8 @@ pub enum Channel {
     Telegram,
     /// By a provider that the configuration describes: `[deliver.gateway.NAME]`.
     Gateway,
+    /// Notification in a browser, or in the app that it has installed. From format 6 on.
+    WebPush,
 }
 
 /// What differs between channels.
@@ -267,6 +269,15 @@ impl Channel {
                 needs_code: true,
                 canary: Some("https://pd.invalid/drill"),
                 since_format: 4,
+            },
+            Self::WebPush => ChannelSpec {
+                contact_type: "web_push_contact_method",
+                label: "Web Push",
+                for_teams: false,
+                extra: None,
+                needs_code: false,
+                since_format: format::APP,
+                ..Self::Ntfy.spec()
             },
             Self::Pushover => {
                 ChannelSpec { hourly_max: Some(60), ..Self::app("pushover_contact_method", "Pushover") }

@@ -507,6 +507,11 @@ pub enum Operation {
         /// `None`: the others who have that duty, too.
         successors: Vec<(Duty, Option<UserId>)>,
     },
+    /// Let urgent pages go to the browser of this session, by Web Push.
+    AddDevice {
+        session: TokenId,
+        method: Box<NewContactMethod>,
+    },
     /// Create an override that its user knows of from another system, and is not told of.
     ImportOverride {
         schedule: ScheduleId,

@@ -11,7 +11,7 @@
 /// more channels, answers to messages name the contact method, reports of providers are followed, and
 /// users and team channels are told of changes of status and of shifts. 5: settings of integrations, change events,
 /// events with directions, and all that [`MOVING_IN`] names. 6: all that [`CONVERSATIONS`],
-/// [`SENDER_ORDER`], [`NAMED_TEAMS`], [`PRODUCTION`] and [`DAILY_LIFE`] name.
+/// [`SENDER_ORDER`], [`NAMED_TEAMS`], [`PRODUCTION`], [`DAILY_LIFE`] and [`APP`] name.
 pub const NEWEST: u16 = 6;
 
 /// The first format in which the state has the messages to users, their answers, the positions of polling, and facts say
@@ -31,6 +31,9 @@ pub const PRODUCTION: u16 = 6;
 
 /// The first format with zones of layers, notices, users who are away, cover, standing subscriptions and sessions.
 pub const DAILY_LIFE: u16 = 6;
+
+/// The first format with Web Push and boards.
+pub const APP: u16 = 6;
 
 /// The first format in which links can be revoked.
 pub(crate) const LINKS_FORMAT: u16 = 3;

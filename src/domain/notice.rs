@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::id::{CalendarId, PolicyId, ScheduleId, UserId};
 use super::schedule::Span;
+use crate::id::ContactMethodId;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -29,6 +30,8 @@ pub enum Notice {
     TookOverLevel(PolicyId),
     /// The same for the last resort.
     TookOverLastResort,
+    /// Web Push to this browser of the user has begun to fail.
+    PushFailed(ContactMethodId),
     /// The user's shift has started, and something is handed over.
     Handoff {
         schedule: ScheduleId,

@@ -3,6 +3,7 @@
 //! The state has no secret. What is typed or opened follows from a code's nonce and the installation's key; whoever submits a
 //! command has checked it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::command::NewUser;
 use super::id::UserId;
+use super::id::{ContactMethodId, TokenId};
 use super::token::SessionKind;
 use super::user::Role;
 
@@ -38,6 +40,9 @@ pub struct SignIns {
     /// When the user was last told of guessing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warned_at: Option<Timestamp>,
+    /// The contact method by which the browser of a session gets Web Push.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub devices: BTreeMap<TokenId, ContactMethodId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -156,6 +161,9 @@ pub struct NewSession {
     pub sha256: Arc<str>,
     /// The browser, or the terminal's machine.
     pub label: Arc<str>,
+    /// The session that this browser had. It ends, and its Web Push goes on with the new one if the user is the same.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<TokenId>,
 }
 
 /// What an identity provider has vouched for.

@@ -147,6 +147,11 @@ pub struct ContactHealth {
 }
 
 impl ContactHealth {
+    /// Whether the last message has certainly not arrived.
+    pub fn has_failed(&self) -> bool {
+        self.failure.is_some() && !self.is_unconfirmed
+    }
+
     /// Since when the provider blocks messages, because its owner has texted STOP.
     pub fn opted_out_at(&self) -> Option<Timestamp> {
         self.consent.filter(|it| it.consent == Consent::Withdrawn).map(|it| it.at)

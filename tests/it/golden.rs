@@ -211,6 +211,7 @@ fn commands_are_read() {
         "6/answers-commands.jsonl",
         "6/production-commands.jsonl",
         "6/team-commands.jsonl",
+        "6/app-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))

@@ -139,11 +139,15 @@ impl Browser {
     }
 
     pub(super) fn session(&self) -> Option<Arc<Token>> {
-        let (state, now) = (self.api.deps.incidents.borrow().clone(), self.api.deps.clock.now());
+        self.known_session()
+            .filter(|it| it.is_valid(&self.api.deps.incidents.borrow(), self.api.deps.clock.now()))
+    }
+
+    /// Also one that has ended by its age.
+    fn known_session(&self) -> Option<Arc<Token>> {
+        let state = self.api.deps.incidents.borrow().clone();
         let sessions = state.tokens.values().filter(|token| token.session == Some(SessionKind::Browser));
-        find_by_secret(sessions, self.cookie(SESSION_COOKIE)?, |token| &token.sha256)
-            .filter(|it| it.is_valid(&state, now))
-            .cloned()
+        find_by_secret(sessions, self.cookie(SESSION_COOKIE)?, |token| &token.sha256).cloned()
     }
 
     pub(super) fn has_signed_in_recently(&self, session: &Token) -> bool {
@@ -167,7 +171,12 @@ impl Browser {
             .into_iter()
             .find(|name| agent.contains(name));
         let label = system.map_or_else(|| browser.to_owned(), |system| format!("{browser} on {system}"));
-        NewSession { kind: SessionKind::Browser, sha256: sha256_hex(secret).into(), label: label.into() }
+        NewSession {
+            kind: SessionKind::Browser,
+            sha256: sha256_hex(secret).into(),
+            label: label.into(),
+            replaces: self.known_session().map(|it| it.id),
+        }
     }
 
     /// Gives the browser its session, and leads to `next` if that is a page of this server.

@@ -41,8 +41,12 @@ pub(super) fn routes() -> Routes {
 pub(super) async fn poll(browser: Browser, Body(One(request)): Body<One<TerminalRequest>>) -> Reply {
     let (api, token) = (&browser.api, random_token(&*browser.api.deps.ids));
     let label: String = one_line(&request.label).chars().take(LABEL_CHARS_MAX).collect();
-    let session =
-        NewSession { kind: SessionKind::Terminal, sha256: sha256_hex(&token).into(), label: label.into() };
+    let session = NewSession {
+        kind: SessionKind::Terminal,
+        sha256: sha256_hex(&token).into(),
+        label: label.into(),
+        replaces: None,
+    };
     let user = if let Some(link) = &request.link {
         redeem_link(&browser, link, session).await
     } else if request.secret.len() < SECRET_CHARS_MIN {

@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
+use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;
 
@@ -135,6 +135,13 @@ impl Keyring {
     pub fn fingerprint(&self, plain: &str) -> Arc<str> {
         let folded = plain.trim().to_lowercase();
         Arc::from(hex(&mac(&self.fingerprints, folded.as_bytes())[..16]))
+    }
+
+    /// The private key by which push services know this installation, in base64 for URLs. Browsers subscribe to it for
+    /// good, so a rotation keeps it.
+    pub fn push_key(&self) -> String {
+        // No text has this byte, so no fingerprint tells anything of the key.
+        URL_SAFE_NO_PAD.encode(mac(&mac(&self.fingerprints, &[0xff]), b"pd push key"))
     }
 
     /// Seals a user's key again with the newest key of the file; `None`: it is already.

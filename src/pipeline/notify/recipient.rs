@@ -53,8 +53,9 @@ impl Addressee {
         let is_telephone = matches!(contact.channel, Channel::Sms | Channel::Phone);
         let dialled = is_telephone.then(|| phone(&address, None).ok()?.international());
         let address = dialled.flatten().unwrap_or(address);
+        let secret = secret.as_ref().map(|secret| keyring.open(&user.key, secret)).transpose()?;
         Ok(Some(Self {
-            secret: secret.as_ref().map(|secret| keyring.open(&user.key, secret)).transpose()?,
+            secret: if contact.channel == Channel::WebPush { Some(keyring.push_key()) } else { secret },
             wants_short: latest.is_some_and(|method| method.send_short_email),
             ..Self::of_user(user, address)
         }))

@@ -11,8 +11,10 @@ use crate::answer::consent::{Consent, ConsentChange};
 use crate::id::ContactMethodId;
 use crate::incident::NotifyOutcome;
 use crate::incidents::fact::Fact;
+use crate::notice::Notice;
 use crate::recipient::Recipient;
 use crate::team_channel::TeamChannel;
+use crate::user::Channel;
 use crate::user::{CONTACT_HEALTH_FORMAT, ContactHealth, ContactMethod};
 
 /// The same result is recorded again only after this time, so that pages do not double the journal.
@@ -41,8 +43,14 @@ pub(super) fn record_outcome(
             let method = draft.state.users.get(&user).and_then(|user| user.contact_method(id));
             let Some(method) = method.filter(|_| format >= CONTACT_HEALTH_FORMAT) else { return };
             if let Some(health) = changed(&method.health, outcome, recorded, now) {
+                // Browsers end subscriptions without a word to their users.
+                let is_told =
+                    method.channel == Channel::WebPush && health.has_failed() && !method.health.has_failed();
                 let method = Box::new(ContactMethod { health, ..method.clone() });
                 draft.emit(Fact::ContactMethodSet { user, method });
+                if is_told {
+                    super::page::notify(draft, user, Notice::PushFailed(id));
+                }
             }
         }
         Recipient::TeamChannel(id) => {

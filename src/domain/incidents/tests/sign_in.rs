@@ -16,7 +16,8 @@ fn issue(world: &mut World, nonce: u64, kind: CodeKind) {
 
 fn redeem(world: &mut World, nonce: u64, proof: Proof) -> Operation {
     let sha256 = world.id().simple().to_string().repeat(2).into();
-    let session = NewSession { kind: SessionKind::Browser, sha256, label: "a browser".into() };
+    let session =
+        NewSession { kind: SessionKind::Browser, sha256, label: "a browser".into(), replaces: None };
     Operation::SignInByCode { user: world.user("ann"), nonce, proof, session }
 }
 

@@ -7,6 +7,7 @@ mod weekly_report;
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
+use pd_domain::id::ContactMethodId;
 use pd_domain::incidents::state::State;
 use pd_domain::incidents::table::Object;
 use pd_domain::notice::Notice;
@@ -44,8 +45,26 @@ impl Writer<'_> {
             Notice::TookOverLastResort => {
                 took_over("From now on you are paged when an escalation reaches nobody else".to_owned())
             }
+            Notice::PushFailed(id) => self.push_failed(id),
             Notice::Handoff { schedule, at } => self.handoff(schedule, at),
         })
+    }
+
+    fn push_failed(&self, id: ContactMethodId) -> NoticeText {
+        let method =
+            self.to.recipient.user().and_then(|user| self.state.users.get(&user)?.contact_method(id));
+        let why = method.and_then(|method| method.health.failure.as_ref()).map(|why| format!("Why: {why}."));
+        NoticeText {
+            headline: format!(
+                "pd cannot reach you by push in {}",
+                method.map_or("a browser", |method| &method.label)
+            ),
+            lines: why
+                .into_iter()
+                .chain(["Open the app on that device, and turn push on again.".to_owned()])
+                .collect(),
+            url: Some(self.context.links.of("/app/me")),
+        }
     }
 
     fn name<T: Object>(&self, id: T::Id) -> Arc<str> {

@@ -11,6 +11,7 @@ mod check;
 mod configure;
 mod contact_method;
 mod cover;
+mod device;
 mod feed;
 mod forward;
 mod heartbeat;
@@ -319,6 +320,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
                 offboarding::offboard(draft, by, *who, successors)
             })
         }
+        Operation::AddDevice { session, method } => device::add(draft, *session, method),
         Operation::Configure(wanted) => configure::configure(draft, by, wanted),
     }
 }

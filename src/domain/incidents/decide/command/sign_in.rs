@@ -168,6 +168,11 @@ fn whose(draft: &mut Draft, vouched: &ProviderSignIn) -> Result<UserId, Rejectio
 }
 
 fn start_session(draft: &mut Draft, user: UserId, session: &NewSession) -> Result<CommandOutput, Rejection> {
+    let mut device = None;
+    if let Some(old) = session.replaces.filter(|id| draft.state.tokens.contains_key(id)) {
+        change(draft, user, |known| device = known.devices.remove(&old));
+        token::revoke(draft, old)?;
+    }
     let (state, now) = (&draft.state, draft.now);
     let sessions = state.tokens.referrers(user).filter(|token| token.session.is_some());
     let mut sessions: Vec<_> =
@@ -179,7 +184,11 @@ fn start_session(draft: &mut Draft, user: UserId, session: &NewSession) -> Resul
             draft.emit(Fact::TokenRevoked { id });
         }
     }
-    let NewSession { kind, sha256, label } = session.clone();
+    let NewSession { kind, sha256, label, .. } = session.clone();
     let new = NewToken { sha256, user: Some(user), scope: Scope::Full, role: None, label, expires_at: None };
-    token::issue(draft, &new, Some(kind))
+    let issued = token::issue(draft, &new, Some(kind))?;
+    if let (CommandOutput::Object(id), Some(device)) = (&issued, device) {
+        change(draft, user, |known| _ = known.devices.insert((*id).into(), device));
+    }
+    Ok(issued)
 }

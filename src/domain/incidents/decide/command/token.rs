@@ -42,7 +42,10 @@ pub(super) fn issue(
 }
 
 pub(super) fn revoke(draft: &mut Draft, id: TokenId) -> Result<CommandOutput, Rejection> {
-    check::find::<Token>(draft, id)?;
+    let token = check::find::<Token>(draft, id)?;
+    if let Some(user) = token.user.filter(|_| token.session.is_some()) {
+        super::device::remove(draft, user, id)?;
+    }
     draft.emit(Fact::TokenRevoked { id });
     Ok(CommandOutput::Changed)
 }

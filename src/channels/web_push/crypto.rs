@@ -1,0 +1,96 @@
+//! The encryption of Web Push (RFC 8291), and the proof of its sender (RFC 8292).
+
+use aws_lc_rs::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use aws_lc_rs::agreement::{self, ECDH_P256, PrivateKey, UnparsedPublicKey};
+use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
+use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::Value;
+
+const RECORD_BYTES: u32 = 4096;
+/// Ends the text of the last record.
+const END: u8 = 2;
+
+/// What a browser gives with its subscription.
+pub(super) struct ReceiverKeys {
+    pub(super) public: [u8; 65],
+    pub(super) auth: [u8; 16],
+}
+
+/// `None`: the receiver's key is no point of the curve.
+pub(super) fn encrypt(text: &[u8], to: &ReceiverKeys) -> Option<Vec<u8>> {
+    let mut salt = [0; 16];
+    SystemRandom::new().fill(&mut salt).ok()?;
+    encrypt_with(text, to, &PrivateKey::generate(&ECDH_P256).ok()?, salt)
+}
+
+fn encrypt_with(text: &[u8], to: &ReceiverKeys, own: &PrivateKey, salt: [u8; 16]) -> Option<Vec<u8>> {
+    let public = own.compute_public_key().ok()?;
+    let info = [b"WebPush: info\0", &to.public[..], public.as_ref()].concat();
+    let peer = UnparsedPublicKey::new(&ECDH_P256, to.public);
+    let material: [u8; 32] =
+        agreement::agree(own, peer, (), |shared| Ok(derive(&to.auth, shared, &info))).ok()?;
+    let key: [u8; 16] = derive(&salt, &material, b"Content-Encoding: aes128gcm\0");
+    let nonce = Nonce::assume_unique_for_key(derive(&salt, &material, b"Content-Encoding: nonce\0"));
+    let mut record = [text, &[END]].concat();
+    let cipher = LessSafeKey::new(UnboundKey::new(&AES_128_GCM, &key).ok()?);
+    cipher.seal_in_place_append_tag(nonce, Aad::empty(), &mut record).ok()?;
+    Some([&salt[..], &RECORD_BYTES.to_be_bytes(), &[65], public.as_ref(), &record].concat())
+}
+
+/// HKDF with SHA-256, for at most one block.
+fn derive<const LENGTH: usize>(salt: &[u8], secret: &[u8], info: &[u8]) -> [u8; LENGTH] {
+    use aws_lc_rs::hmac::{HMAC_SHA256, Key, sign};
+    let extracted = sign(&Key::new(HMAC_SHA256, salt), secret);
+    let block = sign(&Key::new(HMAC_SHA256, extracted.as_ref()), &[info, &[1]].concat());
+    std::array::from_fn(|index| block.as_ref()[index])
+}
+
+/// The key to which browsers subscribe, for the installation's private one; both in base64 for URLs.
+pub fn public_key(private: &str) -> Option<String> {
+    let private = PrivateKey::from_private_key(&ECDH_P256, &URL_SAFE_NO_PAD.decode(private).ok()?).ok()?;
+    Some(URL_SAFE_NO_PAD.encode(private.compute_public_key().ok()?))
+}
+
+/// The value of `Authorization`.
+pub(super) fn authorization(private: &str, claims: &Value) -> Option<String> {
+    let public = public_key(private)?;
+    let [private_bytes, public_bytes] = [private, &public].map(|key| URL_SAFE_NO_PAD.decode(key).ok());
+    let algorithm = &ECDSA_P256_SHA256_FIXED_SIGNING;
+    let pair =
+        EcdsaKeyPair::from_private_key_and_public_key(algorithm, &private_bytes?, &public_bytes?).ok()?;
+    let signed = [r#"{"typ":"JWT","alg":"ES256"}"#, &claims.to_string()]
+        .map(|it| URL_SAFE_NO_PAD.encode(it))
+        .join(".");
+    let signature = URL_SAFE_NO_PAD.encode(pair.sign(&SystemRandom::new(), signed.as_bytes()).ok()?);
+    Some(format!("vapid t={signed}.{signature}, k={public}"))
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "a test")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_example_of_rfc_8291_is_reproduced() {
+        fn bytes<const LENGTH: usize>(text: &str) -> [u8; LENGTH] {
+            URL_SAFE_NO_PAD.decode(text).unwrap().try_into().unwrap()
+        }
+        let to = ReceiverKeys {
+            public: bytes(
+                "BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4",
+            ),
+            auth: bytes("BTBZMqHH6r4Tts7J_aSIgg"),
+        };
+        let own = bytes::<32>("yfWPiYE-n46HLnH0KqZOF1fJJU3MYrct3AELtAQ-oRw");
+        let (own, salt) =
+            (PrivateKey::from_private_key(&ECDH_P256, &own).unwrap(), bytes("DGv6ra1nlYgDCS1FRnbzlw"));
+        let body = encrypt_with(b"When I grow up, I want to be a watermelon", &to, &own, salt).unwrap();
+        assert_eq!(
+            URL_SAFE_NO_PAD.encode(body),
+            "DGv6ra1nlYgDCS1FRnbzlwAAEABBBP4z9KsN6nGRTbVYI_c7VJSPQTBtkgcy27mlmlMoZIIgDll6e3vCYLocInmYWAmS6TlzAC8wEqKK6PBru3jl7A_\
+             yl95bQpu6cVPTpK4Mqgkf1CXztLVBSt2Ks3oZwbuwXPXLWyouBWLVWGNWQexSgSxsj_Qulcy4a-fN"
+        );
+    }
+}
