@@ -8,6 +8,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, StatusCode, header};
 use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
+use pd_domain::format;
 use pd_domain::id::{FeedId, UserId};
 use pd_domain::schedule::changes::NewFeed;
 use pd_domain::schedule::{Feed, FeedScope, Span};
@@ -55,8 +56,10 @@ impl Resource for Feed {
         let of = match self.of {
             FeedScope::User(id) => view.reference(id),
             FeedScope::Schedule(id) => view.reference(id),
+            FeedScope::Board(id) => view.reference(id),
         };
-        let summary = of.summary.as_ref().map(|name| format!("shifts of {name}"));
+        let what = if matches!(self.of, FeedScope::Board(_)) { "board" } else { "shifts" };
+        let summary = of.summary.as_ref().map(|name| format!("{what} of {name}"));
         Ok(wire::Feed {
             head: Reference { summary, html_url: None, ..view.head(self) },
             of,
@@ -72,9 +75,10 @@ async fn create(mut cx: RequestContext, Body(One(new)): Body<One<FeedCreate>>) -
     let of = match kind.strip_suffix("_reference").unwrap_or(kind) {
         "user" => FeedScope::User(id_of("feed.of", &new.of)?),
         "schedule" => FeedScope::Schedule(id_of("feed.of", &new.of)?),
+        "team" => cx.require_format(format::APP).and(id_of("feed.of", &new.of).map(FeedScope::Board))?,
         _ => {
             return Err(Error::invalid(format!(
-                "feed.of.type: `{kind}` is not one of user_reference, schedule_reference"
+                "feed.of.type: `{kind}` is not one of user_reference, schedule_reference, team_reference"
             )));
         }
     };
@@ -87,7 +91,12 @@ async fn create(mut cx: RequestContext, Body(One(new)): Body<One<FeedCreate>>) -
     let id = cx.submit_new(ask, None, "feed").await?;
     let kept = cx.object::<Feed>(id.as_str())?;
     // A request repeated with its idempotency key gets the existing feed, whose address is not stored.
-    let url = (kept.sha256 == sha256).then(|| cx.links.called(&format!("/ical/{secret}.ics")));
+    let path = if matches!(of, FeedScope::Board(_)) {
+        format!("/board/{secret}")
+    } else {
+        format!("/ical/{secret}.ics")
+    };
+    let url = (kept.sha256 == sha256).then(|| cx.links.called(&path));
     reply::created(wire::Feed { url, ..kept.show(&cx.view()?)? })
 }
 
@@ -98,11 +107,11 @@ async fn delete(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
     reply::no_content()
 }
 
-/// The user whose shifts the feed shows; `None`: it shows a schedule.
+/// The user whose shifts the feed shows; `None`: it shows a schedule or a board.
 fn user_of(of: FeedScope) -> Option<UserId> {
     match of {
         FeedScope::User(id) => Some(id),
-        FeedScope::Schedule(_) => None,
+        FeedScope::Schedule(_) | FeedScope::Board(_) => None,
     }
 }
 
@@ -110,7 +119,9 @@ fn user_of(of: FeedScope) -> Option<UserId> {
 pub(crate) async fn ical(Extract(api): Extract<Arc<Api>>, Path(file): Path<String>) -> Response {
     let state = api.deps.incidents.borrow().clone();
     let find = |secret| find_by_secret(state.feeds.values(), secret, |feed| &feed.sha256);
-    let Some(feed) = file.strip_suffix(".ics").and_then(find) else {
+    let Some(feed) =
+        file.strip_suffix(".ics").and_then(find).filter(|feed| !matches!(feed.of, FeedScope::Board(_)))
+    else {
         // The same answer whatever was wrong, so that it reveals nothing about secrets.
         return Error::not_found("no such calendar").into_response();
     };

@@ -30,6 +30,7 @@ pub(crate) fn write(state: &State, of: FeedScope, range: Span, now: Timestamp) -
     line("REFRESH-INTERVAL;VALUE=DURATION:PT1H".to_owned());
     line("X-PUBLISHED-TTL:PT1H".to_owned());
     let schedules: Vec<&Schedule> = match of {
+        FeedScope::Board(_) => Vec::new(),
         FeedScope::Schedule(id) => state.schedules.get(&id).map(|it| &**it).into_iter().collect(),
         FeedScope::User(id) => {
             state.schedules.referrers(id).map(|it| &**it).filter(|it| it.names(id, range.start)).collect()
@@ -96,6 +97,7 @@ fn title(state: &State, of: FeedScope) -> String {
             Some(user) => format!("On call: {}", user.name),
             None => "On call".to_owned(),
         },
+        FeedScope::Board(_) => String::new(),
         FeedScope::Schedule(id) => match state.schedules.get(&id) {
             Some(schedule) => format!("On call: {}", schedule.name),
             None => "On call".to_owned(),

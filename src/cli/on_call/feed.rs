@@ -1,4 +1,4 @@
-//! `pd feed`: manages secret URLs by which calendar programs read shifts.
+//! `pd feed`: manages secret URLs by which calendar programs read shifts, and screens a board.
 
 use http::Method;
 use pd_base::kind::Kind;
@@ -15,7 +15,7 @@ use crate::object::{NamePart, Object, Removal, takes};
 use crate::output::{Cell, Column, column, escape, shrinking};
 use crate::session::Session;
 
-/// Manage iCalendar feeds of shifts
+/// Manage iCalendar feeds of shifts, and boards for screens
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(subcommand)]
@@ -25,7 +25,8 @@ pub(crate) struct Args {
 const CREATE_EXAMPLES: &str = "\
 Examples:
   $ pd feed create --user ann
-  $ pd feed create --schedule primary";
+  $ pd feed create --schedule primary
+  $ pd feed create --board ops";
 
 /// Create a feed; its URL is shown once
 #[derive(Debug, clap::Args)]
@@ -37,7 +38,7 @@ struct Create {
     dry: DryRun,
 }
 
-/// Owner of the shifts.
+/// What it shows.
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 struct FeedOwner {
@@ -47,6 +48,9 @@ struct FeedOwner {
     /// All shifts of this schedule
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Option<String>,
+    /// A page for a screen, with the open incidents of this team and who is on call
+    #[arg(long, value_name = "TEAM")]
+    board: Option<String>,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -86,20 +90,21 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     // The parser ensures that one of them is given.
-    let (kind, given) = match (args.of.user, args.of.schedule) {
-        (Some(user), _) => (Kind::User, user),
-        (None, schedule) => (Kind::Schedule, schedule.unwrap_or_default()),
+    let (kind, given, shown) = match (args.of.user, args.of.board, args.of.schedule) {
+        (Some(user), ..) => (Kind::User, user, "shifts"),
+        (_, Some(team), _) => (Kind::Team, team, "board"),
+        (.., schedule) => (Kind::Schedule, schedule.unwrap_or_default(), "shifts"),
     };
     let of = lookup::find(&client, kind, &given).await?;
     let new = FeedCreate { of: ReferenceInput::new(kind, &of.head.id) };
-    let what = format!("create a feed of the shifts of {}", escape(of.display_name().unwrap_or_default()));
+    let what = format!("create a feed of the {shown} of {}", escape(of.display_name().unwrap_or_default()));
     if let Some(exit) = args.dry.report(session, "feed", &new, &what)? {
         return Ok(exit);
     }
     let feed = client.one::<Feed>(&Request::command(Method::POST, "/feeds", json!(One(new)))).await?;
     FEEDS.print(session, &feed, |_| escape(feed.url.as_deref().unwrap_or_default()))?;
     if session.out.is_text() {
-        session.out.note("anyone with this URL can read the shifts; it is not shown again");
+        session.out.note(&format!("anyone with this URL can read the {shown}; it is not shown again"));
     }
     Ok(Exit::Ok)
 }

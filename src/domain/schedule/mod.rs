@@ -43,6 +43,7 @@ use serde::{Deserialize, Serialize};
 use super::id::{CalendarId, FeedId, LayerId, ObjectId, OverrideId, ScheduleId, UserId};
 use super::incidents::state::State;
 use super::incidents::table::{Object, Table, object_fields};
+use crate::id::TeamId;
 
 pub use all_absent::LayerAbsence;
 pub use calendar_url::{CalendarUrl, ReadFailure};
@@ -193,7 +194,7 @@ pub struct ScheduleOnCall {
     pub on_call: OnCall,
 }
 
-/// A secret address from which calendar programs read shifts. The secret is shown once and never stored.
+/// A secret address from which calendar programs read shifts, or a screen reads a board. The secret is shown once and never stored.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Feed {
     pub id: FeedId,
@@ -228,6 +229,7 @@ impl Object for Feed {
         vec![match self.of {
             FeedScope::User(id) => id.object_id(),
             FeedScope::Schedule(id) => id.object_id(),
+            FeedScope::Board(id) => id.object_id(),
         }]
     }
 
@@ -240,7 +242,7 @@ impl Object for Feed {
     }
 }
 
-/// Whose shifts a feed shows.
+/// What a feed shows.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FeedScope {
@@ -248,6 +250,8 @@ pub enum FeedScope {
     User(UserId),
     /// Everybody's in one schedule.
     Schedule(ScheduleId),
+    /// The board of a team, which is a page and no calendar. From format 6 on.
+    Board(TeamId),
 }
 
 /// Events during which users are absent: holidays, leave. Their titles are not stored.

@@ -12,7 +12,7 @@ use super::schedule::AbsentLayer;
 pub struct Feed {
     #[serde(flatten)]
     pub head: Reference,
-    /// Whose shifts it shows: a user or a schedule.
+    /// A user or a schedule, whose shifts it shows; or a team, whose board it is.
     pub of: Reference,
     pub created_at: String,
     /// Only in the response that creates the feed.
@@ -25,7 +25,7 @@ headed!(Feed);
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct FeedCreate {
-    /// A reference to a user or a schedule.
+    /// A reference to a user, a schedule or a team.
     pub of: ReferenceInput,
 }
 

@@ -109,7 +109,7 @@ fn what_would_be_done_is_said_and_nothing_is() {
         assert!(code == 5 && said.contains(what), "what is named must be there: {line}: {said}");
     }
     let (_, said, code) = run(&rig, "feed create");
-    assert!(code == 2 && said.contains("<--user <USER>|--schedule <SCHEDULE>>"), "{said}");
+    assert!(code == 2 && said.contains("<--user <USER>|--schedule <SCHEDULE>|--board <TEAM>>"), "{said}");
     let event: serde_json::Value =
         serde_json::from_str(&pd(&rig, "trigger x -k y --dry-run -o json")).unwrap();
     assert_eq!((event["payload"]["summary"].as_str(), event["dedup_key"].as_str()), (Some("x"), Some("y")));

@@ -3,10 +3,12 @@
 use super::check::{self, Errors};
 use crate::command::{CommandOutput, Rejection};
 use crate::id::FeedId;
+use crate::id::ObjectId;
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::schedule::changes::NewFeed;
 use crate::schedule::{Feed, FeedScope, Schedule};
+use crate::team::Team;
 use crate::user::User;
 
 const FEEDS_MAX: usize = 10_000;
@@ -15,6 +17,10 @@ pub(super) fn issue(draft: &mut Draft, new: &NewFeed) -> Result<CommandOutput, R
     match new.of {
         FeedScope::User(user) => drop(check::find::<User>(draft, user)?),
         FeedScope::Schedule(schedule) => drop(check::find::<Schedule>(draft, schedule)?),
+        FeedScope::Board(team) => {
+            check::format(draft, crate::format::APP)?;
+            check::find::<Team>(draft, team)?;
+        }
     }
     let mut errors = Errors::default();
     errors.new_secret::<Feed>(draft, &new.sha256);
@@ -35,4 +41,10 @@ pub(super) fn revoke(draft: &mut Draft, id: FeedId) -> Result<CommandOutput, Rej
     check::find::<Feed>(draft, id)?;
     draft.emit(Fact::FeedRevoked { id });
     Ok(CommandOutput::Changed)
+}
+
+pub(super) fn revoke_all(draft: &mut Draft, of: impl Into<ObjectId>) {
+    for id in draft.state.feeds.referrers(of).map(|feed| feed.id).collect::<Vec<_>>() {
+        draft.emit(Fact::FeedRevoked { id });
+    }
 }

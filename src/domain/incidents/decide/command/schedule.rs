@@ -11,7 +11,7 @@ use super::team::{self, TeamAsset};
 use crate::command::{CommandOutput, Rejection};
 use crate::format::{DAILY_LIFE, MOVING_IN};
 use crate::handoff::HandoffNote;
-use crate::id::{LayerId, ObjectId, ScheduleId, UserId};
+use crate::id::{LayerId, ScheduleId, UserId};
 use crate::incident::Agent;
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
@@ -249,7 +249,7 @@ pub(super) fn delete(draft: &mut Draft, id: ScheduleId) -> Result<CommandOutput,
     let mut errors = Errors::default();
     errors.unless(draft.state.policies.referrers(id).next().is_none(), || IN_USE.to_owned());
     errors.into_in_use()?;
-    revoke_feeds(draft, id);
+    super::feed::revoke_all(draft, id);
     draft.emit(Fact::ScheduleDeleted { id });
     Ok(CommandOutput::Changed)
 }
@@ -270,15 +270,9 @@ pub(super) fn leave_note(
     Ok(CommandOutput::Changed)
 }
 
-fn revoke_feeds(draft: &mut Draft, of: impl Into<ObjectId>) {
-    for id in draft.state.feeds.referrers(of).map(|feed| feed.id).collect::<Vec<_>>() {
-        draft.emit(Fact::FeedRevoked { id });
-    }
-}
-
 /// Revokes the feeds of a deleted user, and removes the user from all calendars.
 pub(super) fn remove_user(draft: &mut Draft, user: UserId) {
-    revoke_feeds(draft, user);
+    super::feed::revoke_all(draft, user);
     let theirs = draft.state.calendars.referrers(user);
     for calendar in theirs.cloned().collect::<Vec<_>>() {
         let users: Vec<_> = calendar.users.iter().copied().filter(|known| *known != user).collect();

@@ -124,6 +124,7 @@ pub(super) fn update(draft: &mut Draft, id: TeamId, change: &TeamChange) -> Resu
 /// The team's policies and schedules stay, without an owner.
 pub(super) fn delete(draft: &mut Draft, id: TeamId) -> Result<CommandOutput, Rejection> {
     check::find::<Team>(draft, id)?;
+    super::feed::revoke_all(draft, id);
     draft.emit(Fact::TeamDeleted { id });
     Ok(CommandOutput::Changed)
 }
