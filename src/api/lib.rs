@@ -15,6 +15,7 @@ mod calendars;
 mod compat;
 pub mod configuration;
 pub mod deps;
+mod html;
 mod incidents;
 mod on_call;
 mod rest;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use axum::extract::{ConnectInfo, Form, FromRequest as _, Path, Request, State as Extract};
 use axum::response::{Html, IntoResponse as _, Response};
-use http::{HeaderMap, HeaderName, StatusCode, header};
+use http::{HeaderMap, StatusCode, header};
 use pd_base::encoding::quoted;
 use pd_channels::answers::APP_QUERY;
 use pd_domain::answer::{AnswerResult, Choice, Effect, Refusal, SNOOZE_DEFAULT, Said};
@@ -20,6 +20,7 @@ use super::page_content::{self, Answerer, Notice};
 use super::reply::{INVALID_TOKEN, nothing_done, refusal};
 use super::standing::Reader;
 use crate::deps::SubmitError;
+use crate::html::Reached;
 use crate::rest::context::Api;
 use crate::rest::links::Links;
 
@@ -33,18 +34,6 @@ const CLIENT_GROUPS: u64 = 4093;
 /// Marks a browser in which somebody has answered. It permits nothing. The browser returns it for all paths in `/a`.
 const COOKIE: &str = "pd_answered=1";
 const SET_COOKIE: &str = "pd_answered=1; Max-Age=31536000; HttpOnly; SameSite=Lax";
-
-/// The link is the permission: it must not be cached, and no other site learns of it.
-const HEADERS: [(HeaderName, &str); 5] = [
-    (header::CACHE_CONTROL, "no-store"),
-    (
-        header::CONTENT_SECURITY_POLICY,
-        "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; form-action 'self'; base-uri 'none'",
-    ),
-    (header::REFERRER_POLICY, "no-referrer"),
-    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    (header::X_FRAME_OPTIONS, "DENY"),
-];
 
 /// `GET /a/{token}`
 pub(crate) async fn show(
@@ -112,7 +101,8 @@ pub(crate) async fn act(
 ) -> Response {
     if request.uri().query() == Some(APP_QUERY) {
         let (status, text) = act_for_app(&api, &token, request).await;
-        return (status, HEADERS, [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")], text).into_response();
+        return (status, Reached::ByLink.headers(), [(header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")], text)
+            .into_response();
     }
     let answerer = match answerer(&api, &token, &request) {
         Ok(answerer) => answerer,
@@ -185,7 +175,7 @@ pub(super) fn done(token: &str) -> Response {
     // Relative, since a proxy may serve `pd` under another path.
     let page: String = token.chars().take_while(char::is_ascii_alphanumeric).collect();
     let headers = [(header::LOCATION, page), (header::SET_COOKIE, SET_COOKIE.to_owned())];
-    (StatusCode::SEE_OTHER, HEADERS, headers).into_response()
+    (StatusCode::SEE_OTHER, Reached::ByLink.headers(), headers).into_response()
 }
 
 pub(super) fn is_known(headers: &HeaderMap) -> bool {
@@ -236,21 +226,22 @@ pub(crate) fn client_group(peer: Option<IpAddr>) -> u64 {
 
 async fn page(api: &Api, answerer: &Answerer, reader: &Reader, said: Option<String>) -> Response {
     match page_content::render(api, answerer, reader, said).await {
-        Ok(html) => (HEADERS, Html(html)).into_response(),
+        Ok(html) => (Reached::ByLink.headers(), Html(html)).into_response(),
         Err(reason) => failed(&reason),
     }
 }
 
-pub(super) fn notice(status: StatusCode, notice: &Notice) -> Response {
+pub(crate) fn notice(status: StatusCode, notice: &Notice) -> Response {
     match notice.html() {
-        Ok(html) => (status, HEADERS, Html(html)).into_response(),
+        Ok(html) => (status, Reached::ByLink.headers(), Html(html)).into_response(),
         Err(reason) => failed(&reason),
     }
 }
 
 fn failed(reason: &str) -> Response {
     tracing::error!(reason, "cannot render the page of a message");
-    (StatusCode::INTERNAL_SERVER_ERROR, HEADERS, Html("The page cannot be shown.")).into_response()
+    (StatusCode::INTERNAL_SERVER_ERROR, Reached::ByLink.headers(), Html("The page cannot be shown."))
+        .into_response()
 }
 
 /// A choice in the key by which a second press is recognised. Keys are stored, so the spelling never changes.

@@ -15,6 +15,7 @@ use pd_domain::user::{ContactHealth, Urgency, User};
 use pd_pipeline::keyring::answers::INCIDENTS_MAX;
 
 use super::standing::{self, Reader};
+use crate::html;
 use crate::incidents::LoadedIncident;
 use crate::incidents::incident_page::latest_details;
 use crate::incidents::timeline_text::{after_colon, agent_name};
@@ -75,7 +76,7 @@ impl Notice {
     }
 
     pub(super) fn html(&self) -> Result<String, String> {
-        self.render().map_err(|error| error.to_string())
+        html::render(self)
     }
 }
 
@@ -206,7 +207,7 @@ async fn incident_page(
             LoadedIncident::Archived(_) => Buttons::default(),
         },
     };
-    page.render().map_err(|error| error.to_string())
+    html::render(&page)
 }
 
 fn facts(view: &View<'_>, incident: &Incident, reader: &Reader) -> Vec<(&'static str, String)> {
@@ -284,7 +285,7 @@ fn list(
         others: answerer.others(api, state),
         as_of: as_of(&view, reader),
     };
-    page.render().map_err(|error| error.to_string())
+    html::render(&page)
 }
 
 const RESOLVED: &str = "✓";

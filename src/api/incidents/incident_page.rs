@@ -6,7 +6,7 @@ use std::time::Duration;
 use askama::Template;
 use axum::extract::{FromRequestParts as _, Path, Request, State as Extract};
 use axum::response::{Html, IntoResponse as _, Response};
-use http::{HeaderName, StatusCode, header};
+use http::StatusCode;
 use pd_base::clock::within;
 use pd_base::details::{Details, Part};
 use pd_base::time::Timestamp;
@@ -20,6 +20,9 @@ use pd_domain::privacy::Viewer;
 use pd_pipeline::keyring::links::{LINK_LIFETIME, LinkGrant};
 
 use super::LoadedIncident;
+use crate::answers::page::notice;
+use crate::answers::page_content::Notice;
+use crate::html::{self, Reached};
 use crate::rest::context::{Api, RequestContext};
 use crate::rest::error::{Error, Reply};
 use crate::rest::links::Links;
@@ -29,53 +32,7 @@ use crate::routes::Routes;
 use crate::view::View;
 
 #[derive(Template)]
-#[template(
-    ext = "html",
-    source = r#"<!doctype html>
-<html lang="en">
-<head>
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta name="robots" content="noindex">
-<title>#{{ number }} {{ title }}</title>
-<style>
-body { font: 1rem/1.5 system-ui, sans-serif; max-width: 46rem; margin: 2rem auto; padding: 0 1rem; color: #222; background: #fff }
-h1 { font-size: 1.4rem; overflow-wrap: anywhere }
-dl { display: grid; grid-template-columns: max-content 1fr; gap: .2rem 1rem }
-dt { color: #666 }
-dd { margin: 0; overflow-wrap: anywhere }
-ol { list-style: none; padding: 0 }
-pre { font: .85rem/1.5 ui-monospace, monospace; white-space: pre-wrap; overflow-wrap: anywhere }
-h2 { font-size: 1rem; overflow-wrap: anywhere }
-li { padding: .3rem 0; border-top: 1px solid #ddd; overflow-wrap: anywhere; white-space: pre-line }
-time { color: #666; font-variant-numeric: tabular-nums; margin-right: 1em }
-@media (prefers-color-scheme: dark) { body { color: #ddd; background: #181818 } dt, time { color: #999 } li { border-color: #333 } }
-</style>
-<script>const url = new URL(location), zone = Intl.DateTimeFormat().resolvedOptions().timeZone; if (zone && url.searchParams.get('time_zone') !== zone) { url.searchParams.set('time_zone', zone); location.replace(url) }</script>
-</head>
-<body>
-<h1>#{{ number }} {{ title }}</h1>
-<dl>
-<dt>Status</dt><dd>{{ status }}</dd>
-<dt>Urgency</dt><dd>{{ urgency }}</dd>
-<dt>Service</dt><dd>{{ service }}</dd>
-<dt>Opened</dt><dd>{{ opened }}</dd>
-{% if !responsible.is_empty() %}<dt>Responsible</dt><dd>{{ responsible }}</dd>{% endif %}
-{% if let Some(details) = details %}<dt>Details</dt><dd>{{ details }}</dd>{% endif %}
-</dl>
-{% for event in said %}{% if !event.heading(title).is_empty() %}<h2>{{ event.heading(title) }}</h2>
-{% endif %}<pre>
-{%- for line in event.lines %}
-{% for part in pd_base::details::parts(line) %}{% match part %}{% when Part::Link(url) %}<a href="{{ url }}">{{ url }}</a>{% when Part::Text(text) %}{{ text }}{% endmatch %}{% endfor %}
-{%- endfor %}</pre>
-{% if event.left_out > 0 %}<p>… and {{ event.left_out }} more lines: <code>pd show {{ number }}</code></p>
-{% endif %}{% endfor %}<ol>
-{% for (iso, at, text) in entries %}<li><time datetime="{{ iso }}">{{ at }}</time>{{ text }}</li>
-{% endfor %}</ol>
-</body>
-</html>
-"#
-)]
+#[template(path = "incident.html")]
 struct Page {
     number: IncidentNumber,
     title: String,
@@ -97,20 +54,6 @@ const EVENTS_MAX: usize = 20;
 const DETAILS_BYTES_MAX: usize = 128 * 1024;
 /// How long the page waits for events; then it is shown without them.
 const EVENTS_WAIT_MAX: Duration = Duration::from_secs(2);
-
-/// The link is the permission, so the page loads nothing, must not be cached, and sends no referrer. The only script
-/// that may run is the page's own, which reloads it with the reader's time zone.
-const HEADERS: [(HeaderName, &str); 5] = [
-    (header::CACHE_CONTROL, "no-store"),
-    (
-        header::CONTENT_SECURITY_POLICY,
-        "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; \
-         script-src 'sha256-2hA9AxWh6eFyePp8L2/iYavphOGW6fUG8Ji1fsQU894='",
-    ),
-    (header::REFERRER_POLICY, "no-referrer"),
-    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    (header::X_FRAME_OPTIONS, "DENY"),
-];
 
 /// `GET /i/{number}?s=…`
 pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> Response {
@@ -154,8 +97,8 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
     let zone = query.zone().ok().flatten().unwrap_or_else(Zone::utc);
     let query = Query::parse(&format!("time_zone={}", zone.name().replace('+', "%2B")));
     let Some(view) = View::new(&api.deps, &state, &links, &query, Viewer::anonymous()) else { return gone() };
-    match show(&View { closed: found.closed(), ..view }, &found, &zone, said).render() {
-        Ok(html) => (HEADERS, Html(redaction::redact(&api, html.into()))).into_response(),
+    match html::render(&show(&View { closed: found.closed(), ..view }, &found, &zone, said)) {
+        Ok(html) => (Reached::ByLink.headers(), Html(redaction::redact(&api, html.into()))).into_response(),
         Err(error) => {
             tracing::error!(%error, "cannot render the page of an incident");
             error_page(StatusCode::INTERNAL_SERVER_ERROR, "The page cannot be shown.")
@@ -165,8 +108,8 @@ pub(crate) async fn page(Extract(api): Extract<Arc<Api>>, request: Request) -> R
 
 /// Shown for an expired link. It reveals nothing about the incident.
 const EXPIRED_TEXT: &str = "This link has expired. Links to incidents work for four weeks, until the incident is archived, or \
-                     until all links are revoked. <code>pd open</code> with the number of the incident creates a new \
-                     one, and <code>pd show</code> shows the incident in a terminal.";
+                     until all links are revoked. `pd open` with the number of the incident creates a new \
+                     one, and `pd show` shows the incident in a terminal.";
 
 /// Whether the incident is still where it was when the link was made: in the state, or in the archive. Links of the
 /// first release have no end; they were made when the incident changed, so they expire [`LINK_LIFE`] after its last
@@ -191,7 +134,7 @@ async fn revoke_links(mut cx: RequestContext) -> Reply {
 }
 
 fn error_page(status: StatusCode, text: &'static str) -> Response {
-    (status, HEADERS, Html(text)).into_response()
+    notice(status, &Notice::new("This incident cannot be shown", text))
 }
 
 /// Details of the latest events of the `max` most informative alerts.

@@ -8,7 +8,7 @@ use askama::Template;
 use axum::extract::{ConnectInfo, FromRequestParts, MatchedPath, Request, State as Extract};
 use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
-use http::header::{self, HeaderMap, HeaderName, HeaderValue};
+use http::header::{self, HeaderMap, HeaderValue};
 use http::{Method, StatusCode, request};
 use pd_domain::access::Access;
 use pd_domain::sign_in::NewSession;
@@ -16,6 +16,7 @@ use pd_domain::token::{SessionKind, Token};
 use pd_pipeline::keyring::hex;
 
 use crate::answers::page::client_group;
+use crate::html::{self, Reached};
 use crate::rest::auth::{find_by_secret, sha256_hex};
 use crate::rest::context::Api;
 use crate::rest::error::Error;
@@ -28,18 +29,6 @@ const COOKIE_LIFETIME: Duration = Duration::from_hours(400 * 24);
 /// What gives lasting access needs a sign-in within this time, so that a browser that was left open does not suffice.
 const RECENT: Duration = Duration::from_secs(10 * 60);
 pub(super) const HOME: &str = "/me";
-
-/// Under `no-referrer`, a form's own POST would not say where it comes from.
-const HEADERS: [(HeaderName, &str); 5] = [
-    (header::CACHE_CONTROL, "no-store"),
-    (
-        header::CONTENT_SECURITY_POLICY,
-        "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; form-action 'self'; base-uri 'none'",
-    ),
-    (header::REFERRER_POLICY, "same-origin"),
-    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    (header::X_FRAME_OPTIONS, "DENY"),
-];
 
 /// Why somebody is not signed in.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -208,18 +197,22 @@ impl Browser {
 }
 
 pub(super) fn render(status: StatusCode, page: &impl Template) -> Response {
-    match page.render() {
+    match html::render(page) {
         Ok(html) => (status, Html(html)).into_response(),
-        Err(error) => Error::internal(error.to_string()).into_response(),
+        Err(error) => Error::internal(error).into_response(),
     }
 }
 
 /// Middleware of all these pages.
 pub(super) async fn guard(browser: Browser, request: Request, next: Next) -> Response {
     if matches!(*request.method(), Method::GET | Method::HEAD) || browser.is_own_form() {
-        return (HEADERS, next.run(request).await).into_response();
+        return (Reached::BySession.headers(), next.run(request).await).into_response();
     }
-    (StatusCode::FORBIDDEN, HEADERS, "Nothing was done: this form is not from a page of this server.")
+    (
+        StatusCode::FORBIDDEN,
+        Reached::BySession.headers(),
+        "Nothing was done: this form is not from a page of this server.",
+    )
         .into_response()
 }
 
