@@ -10,6 +10,7 @@
 //! converts objects, `stream` sends changes.
 
 pub mod answers;
+mod app;
 mod as_code;
 mod calendars;
 mod compat;
@@ -37,6 +38,7 @@ use http::HeaderValue;
 
 use self::deps::Deps;
 use self::routes::Routes;
+pub use crate::app::SHOWN_HEADER;
 pub use crate::calendars::by_url::read_calendars;
 use crate::calendars::feeds;
 use crate::configuration::{audit, tokens};
@@ -75,7 +77,8 @@ pub fn router(deps: Deps) -> Router {
         computing: Computing::new(Arc::clone(&deps.clock)),
         deps,
         routes: routes.table,
-        pages: sign_in::pages().table,
+        pages: app::pages().table,
+        live: app::Live::default(),
         sign_in_limits: sign_in::Limits::default(),
         rate_limit: limit,
         invalid_links: RateLimit::new(Some(answers::page::INVALID_PER_MINUTE)),
@@ -85,6 +88,7 @@ pub fn router(deps: Deps) -> Router {
     let api = Arc::new(api);
     let authenticated = routes.router.route_layer(from_fn_with_state(api.clone(), auth::authorize));
     Router::new()
+        .merge(app::router(&api, authenticated.clone().with_state(api.clone())))
         .merge(authenticated)
         .merge(sign_in::router(&api))
         .route("/health", get(status::health))
@@ -175,7 +179,7 @@ async fn name_request(Extract(api): Extract<Arc<Api>>, request: Request, next: N
 fn redacted_path(request: &Request) -> &str {
     let path = request.uri().path();
     match request.extensions().get::<MatchedPath>().map(MatchedPath::as_str) {
-        Some(route @ (FEED | ANSWER | COVER | sign_in::LINK)) => route,
+        Some(route @ (FEED | ANSWER | COVER | sign_in::LINK | app::board::PATH)) => route,
         Some(_) => path,
         None => "(unknown)",
     }

@@ -125,7 +125,7 @@ pub fn table() -> Vec<Route> {
 
 /// All pages that need a session instead.
 pub fn page_table() -> Vec<Route> {
-    super::sign_in::pages().table
+    super::app::pages().table
 }
 
 /// A route that is not in the table is for administrators.

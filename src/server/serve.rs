@@ -130,6 +130,8 @@ pub(super) async fn serve(
     ));
     let hint = || "try it in another terminal: pd status".to_owned();
     terminal::print_line(&first.map_or_else(hint, |founded| founded.hint()));
+    let address = options.config.public_url.as_ref().unwrap_or(&url).as_str().trim_end_matches('/');
+    terminal::print_line(&format!("in a browser: {address}/app/, where `pd open` signs you in"));
     while signals.next().await == SignalAction::Reload {
         reloader.reload(&server);
     }

@@ -308,6 +308,25 @@ const ROWS: &[(&str, &[Row])] = &[
         ],
     ),
     (
+        "The app",
+        &[
+            (
+                "live pages that wait to be renewed",
+                "server/listen/request_limits",
+                "REFRESHES_MAX",
+                "503; they say that they are stale",
+            ),
+            ("choices of one kind in a form", "api/app/row", "CHOICES_MAX", "commands take the others"),
+            (
+                "resolved incidents in a search",
+                "api/app/incidents",
+                "RESOLVED_MAX",
+                "`pd list --all` has the others",
+            ),
+            ("incidents on a board", "api/app/board", "ROWS_MAX", "the others are counted"),
+        ],
+    ),
+    (
         "Configuration",
         &[
             ("contact methods of a user", "domain/incidents/decide/command/user", "METHODS_MAX", REFUSED),

@@ -80,7 +80,7 @@ def keycloak(rig: Rig) -> None:
     }
     headers = {"Authorization": f"Bearer {token['access_token']}"}
     requests.post(f"{PROVIDER}/admin/realms/pd/components", json=key, headers=headers, timeout=60).raise_for_status()
-    rig.call("sign in after the key has changed", lambda: sign_in("ann").url, lambda url: url == f"{PD}/me")
+    rig.call("sign in after the key has changed", lambda: sign_in("ann").url, lambda url: url == f"{PD}/app/")
 
 
 def try_out(rig: Rig, issuer: str, settings: str) -> None:
@@ -101,7 +101,7 @@ def try_out(rig: Rig, issuer: str, settings: str) -> None:
     until(lambda: pd("user create bob@example.org --role observer"))
     until(lambda: requests.get(f"{issuer}/.well-known/openid-configuration", timeout=60).raise_for_status(), 900)
     for name, role in [("ann", "admin"), ("bob", "user")]:
-        rig.call(f"{name} signs in", lambda name=name: sign_in(name).text, lambda page: "How pages reach you" in page)
+        rig.call(f"{name} signs in", lambda name=name: sign_in(name).text, lambda page: "Page somebody" in page)
         rig.call(f"{name} is {role}", lambda name=name: pd(f"user show {name}@example.org --jq .role"), role.__eq__)
     rig.call("no group, no entry", lambda: sign_in("eve").text, lambda page: "no group of [oidc.roles]" in page)
     rig.call("a used code is refused", lambda: use_code_again(sign_in("bob")), lambda page: "invalid_grant" in page)

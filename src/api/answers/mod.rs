@@ -16,7 +16,7 @@ mod polling;
 mod reply;
 mod ringing;
 mod sent;
-mod standing;
+pub(crate) mod standing;
 
 pub use intake::{Handled, Intake};
 pub use polling::{Peers, Polling, Wording};

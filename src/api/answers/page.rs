@@ -208,7 +208,7 @@ fn answerer(api: &Api, token: &str, request: &Request) -> Result<Answerer, (Stat
 }
 
 /// Counts an invalid link.
-pub(super) fn are_too_many(api: &Api, request: &Request) -> bool {
+pub(crate) fn are_too_many(api: &Api, request: &Request) -> bool {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>().map(|ConnectInfo(peer)| peer.ip());
     let usage = api.invalid_links.take(client_group(peer), api.deps.clock.monotonic());
     usage.is_some_and(|usage| usage.exceeded)

@@ -68,11 +68,17 @@ pub(crate) struct Notice {
     pub(crate) text: String,
     /// Its text, and the fields that it sends.
     pub(crate) button: Option<(&'static str, Vec<(&'static str, String)>)>,
+    /// Its text and its address. An installed app has no button to go back.
+    pub(super) way_on: Option<Box<(&'static str, String)>>,
 }
 
 impl Notice {
     pub(crate) fn new(heading: &'static str, text: impl Into<String>) -> Self {
-        Self { heading, text: text.into(), button: None }
+        Self { heading, text: text.into(), button: None, way_on: None }
+    }
+
+    pub(crate) fn leading_to(self, label: &'static str, href: String) -> Self {
+        Self { way_on: Some(Box::new((label, href))), ..self }
     }
 
     pub(super) fn html(&self) -> Result<String, String> {

@@ -25,16 +25,16 @@ use crate::view::View;
 const TITLE_CHARS_MAX: usize = 60;
 const ARCHIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A user who answers without a session.
-pub(super) struct Reader {
+/// The user for whom it is written.
+pub(crate) struct Reader {
     user: Arc<User>,
-    pub(super) zone: Zone,
+    pub(crate) zone: Zone,
     links: Links,
     query: Query,
 }
 
 impl Reader {
-    pub(super) fn new(user: &Arc<User>, links: Links) -> Self {
+    pub(crate) fn new(user: &Arc<User>, links: Links) -> Self {
         let zone = Zone::named_or_utc(&user.time_zone);
         let query = Query::parse(&format!("time_zone={}", zone.name().replace('+', "%2B")));
         Self { user: Arc::clone(user), zone, links, query }
@@ -51,7 +51,7 @@ impl Reader {
         Some(View { closed, ..view })
     }
 
-    pub(super) fn status(&self, view: &View<'_>, incident: &Incident) -> String {
+    pub(crate) fn status(&self, view: &View<'_>, incident: &Incident) -> String {
         let oneself = Agent::User(self.user.id);
         let name = |agent: Agent| {
             if agent == oneself { "you".to_owned() } else { agent_name(view, incident, agent) }
@@ -93,7 +93,7 @@ impl Reader {
     }
 
     /// `02:15`; with the day, unless it is today.
-    pub(super) fn time(&self, at: Timestamp, now: Timestamp) -> String {
+    pub(crate) fn time(&self, at: Timestamp, now: Timestamp) -> String {
         let (then, today) = (self.zone.civil(at), self.zone.civil(now));
         let form = if then.date() == today.date() { "%H:%M" } else { "%H:%M on %a %-d %b" };
         then.strftime(form).to_string()

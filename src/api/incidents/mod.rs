@@ -81,7 +81,7 @@ pub(super) fn routes() -> Routes {
 }
 
 /// Maximum number of incidents or alerts in one request.
-const MANY_MAX: usize = 250;
+pub(crate) const MANY_MAX: usize = 250;
 
 /// The answer to a request that changed several has one page.
 const PAGE_OF_CHANGED: Page = Page { limit: MANY_MAX as u32, offset: 0, more: false, total: None };

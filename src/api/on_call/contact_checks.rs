@@ -91,7 +91,7 @@ async fn test(mut cx: RequestContext, Path(id): Path<String>) -> Reply {
     reply::many(before)
 }
 
-pub(crate) async fn send_test(cx: &mut RequestContext, user: &User) -> Result<(), Error> {
+async fn send_test(cx: &mut RequestContext, user: &User) -> Result<(), Error> {
     cx.contact_limits().tests.take(user.id, cx.deps().clock.monotonic())?;
     cx.submit(Operation::TestContactMethods { user: user.id }, Some(user.id.as_str())).await.map(drop)
 }
@@ -109,11 +109,7 @@ async fn verify(
     reply::one(cx.view()?.contact_method(&user, method))
 }
 
-pub(crate) async fn confirm(
-    cx: &mut RequestContext,
-    user: &User,
-    code: &str,
-) -> Result<ContactMethodId, Error> {
+async fn confirm(cx: &mut RequestContext, user: &User, code: &str) -> Result<ContactMethodId, Error> {
     cx.contact_limits().codes.take(user.id, cx.deps().clock.monotonic())?;
     let (keyring, now) = (&cx.deps().keyring, cx.deps().clock.now());
     let mut unverified = user.contact_methods.iter().filter(|method| method.health.unverified);

@@ -31,7 +31,9 @@ const NO_ADMINISTRATOR_HINT: &str =
 pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Request, next: Next) -> Response {
     let state = api.deps.incidents.borrow().clone();
     let now = api.deps.clock.now();
-    let token = match authenticate(&state, request.headers(), now) {
+    // The app's requests come with its session. Nothing from outside has extensions.
+    let session = request.extensions().get::<Arc<Token>>().cloned();
+    let token = match session.map_or_else(|| authenticate(&state, request.headers(), now), Ok) {
         Ok(token) => token,
         Err(error) => return error.into_response(),
     };
@@ -65,7 +67,7 @@ pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Requ
 }
 
 /// The requested route, if the token has its access or the request may concern only the token's own user.
-fn check_access(
+pub(crate) fn check_access(
     table: &[Route],
     state: &State,
     token: &Token,
@@ -86,6 +88,9 @@ fn check_access(
 
 /// The error for a token whose access is not sufficient.
 pub(crate) fn access_denied(state: &State, token: &Token, access: Access, now: Timestamp) -> Error {
+    if token.session == Some(SessionKind::Browser) {
+        return Error::denied(format!("your role may only {}", access.phrase()));
+    }
     let mut error = format!("the token `{}` may only {}", token.label, access.phrase());
     if token.scope == Scope::Agent {
         error.push_str(": it belongs to an agent, and this needs a person");

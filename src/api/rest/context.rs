@@ -35,6 +35,7 @@ pub(crate) struct Api {
     pub(crate) routes: Vec<Route>,
     /// Those that need a session.
     pub(crate) pages: Vec<Route>,
+    pub(crate) live: crate::app::Live,
     pub(crate) sign_in_limits: crate::sign_in::Limits,
     pub(crate) rate_limit: RateLimit,
     /// For invalid links in messages, by groups of client addresses.

@@ -235,12 +235,14 @@ impl From<journal::Error> for Error {
 
 impl IntoResponse for Error {
     fn into_response(self) -> Response {
-        let mut response = reply::json(self.status, &One(self.error));
+        let mut response = reply::json(self.status, &One(self.error.clone()));
         if let Some(after) = self.retry_after {
             let seconds = after.as_millis().div_ceil(1000).max(1);
             let value = HeaderValue::from_str(&seconds.to_string()).expect("digits are a header value");
             response.headers_mut().insert(header::RETRY_AFTER, value);
         }
+        // For the app, which shows it as a page.
+        response.extensions_mut().insert(self);
         response
     }
 }

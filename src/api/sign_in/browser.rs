@@ -5,30 +5,28 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use axum::extract::{ConnectInfo, FromRequestParts, MatchedPath, Request, State as Extract};
+use axum::extract::{ConnectInfo, FromRequestParts, Request, State as Extract};
 use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
 use http::header::{self, HeaderMap, HeaderValue};
 use http::{Method, StatusCode, request};
-use pd_domain::access::Access;
 use pd_domain::sign_in::NewSession;
 use pd_domain::token::{SessionKind, Token};
 use pd_pipeline::keyring::hex;
 
 use crate::answers::page::client_group;
+use crate::app::{HOME, error_page};
 use crate::html::{self, Reached};
-use crate::rest::auth::{find_by_secret, sha256_hex};
+use crate::rest::auth::{check_access, find_by_secret, sha256_hex};
 use crate::rest::context::Api;
 use crate::rest::error::Error;
 use crate::rest::links::Links;
-use crate::routes;
 
 const SESSION_COOKIE: &str = "pd";
 /// The most that browsers keep; the server ends sessions earlier.
 const COOKIE_LIFETIME: Duration = Duration::from_hours(400 * 24);
 /// What gives lasting access needs a sign-in within this time, so that a browser that was left open does not suffice.
 const RECENT: Duration = Duration::from_secs(10 * 60);
-pub(super) const HOME: &str = "/me";
 
 /// Why somebody is not signed in.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -43,7 +41,7 @@ pub(crate) enum Refusal {
 
 impl Refusal {
     /// Also logs it, unless that would let a flood fill the log.
-    pub(super) fn status(&self) -> StatusCode {
+    pub(crate) fn status(&self) -> StatusCode {
         if *self != Self::TooMany {
             tracing::warn!(reason = %self, "sign-in refused");
         }
@@ -57,10 +55,10 @@ impl Refusal {
 
 /// Who asks for a page.
 pub(crate) struct Browser {
-    pub(super) api: Arc<Api>,
-    pub(super) links: Links,
+    pub(crate) api: Arc<Api>,
+    pub(crate) links: Links,
     /// The group of its address.
-    pub(super) client: u64,
+    pub(crate) client: u64,
     headers: HeaderMap,
 }
 
@@ -79,16 +77,27 @@ impl FromRequestParts<Arc<Api>> for Browser {
 
 impl Browser {
     /// What the URLs of pages begin with for this browser.
-    pub(super) fn base(&self) -> &str {
+    pub(crate) fn base(&self) -> &str {
         self.links.base()
     }
 
-    pub(super) fn redirect(&self, path: &str) -> Response {
+    /// The path of that, without a slash at the end.
+    pub(crate) fn root(&self) -> String {
+        url::Url::parse(self.base())
+            .map(|url| url.path().trim_end_matches('/').to_owned())
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn header(&self, name: http::HeaderName) -> Option<&HeaderValue> {
+        self.headers.get(name)
+    }
+
+    pub(crate) fn redirect(&self, path: &str) -> Response {
         (StatusCode::SEE_OTHER, [(header::LOCATION, format!("{}{path}", self.base()))]).into_response()
     }
 
     /// Leads to the page for signing in, and from there to `next`.
-    pub(super) fn ask_to_sign_in(&self, why: &str, next: &str) -> Response {
+    pub(crate) fn ask_to_sign_in(&self, why: &str, next: &str) -> Response {
         let query = url::form_urlencoded::Serializer::new(String::new())
             .extend_pairs([("why", why), ("next", next)])
             .finish();
@@ -104,7 +113,7 @@ impl Browser {
         }
     }
 
-    pub(super) fn cookie(&self, name: &str) -> Option<&str> {
+    pub(crate) fn cookie(&self, name: &str) -> Option<&str> {
         let (name, _) = self.cookie_name(name);
         let all = self.headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
         all.flat_map(|value| value.split(';'))
@@ -112,7 +121,7 @@ impl Browser {
     }
 
     /// `Lax`, since links in mails and the identity provider's redirect bring no stricter ones.
-    pub(super) fn set_cookie(
+    pub(crate) fn set_cookie(
         &self,
         mut response: Response,
         name: &str,
@@ -127,7 +136,7 @@ impl Browser {
         response
     }
 
-    pub(super) fn session(&self) -> Option<Arc<Token>> {
+    pub(crate) fn session(&self) -> Option<Arc<Token>> {
         self.known_session()
             .filter(|it| it.is_valid(&self.api.deps.incidents.borrow(), self.api.deps.clock.now()))
     }
@@ -139,18 +148,18 @@ impl Browser {
         find_by_secret(sessions, self.cookie(SESSION_COOKIE)?, |token| &token.sha256).cloned()
     }
 
-    pub(super) fn has_signed_in_recently(&self, session: &Token) -> bool {
+    pub(crate) fn has_signed_in_recently(&self, session: &Token) -> bool {
         self.api.deps.clock.now().since(session.created_at) < RECENT
     }
 
-    pub(super) fn random_secret(&self) -> String {
+    pub(crate) fn random_secret(&self) -> String {
         let mut bytes = [0; 32];
         self.api.deps.ids.fill(&mut bytes);
         hex(&bytes)
     }
 
     /// A session with this secret, named after the browser.
-    pub(super) fn new_session(&self, secret: &str) -> NewSession {
+    pub(crate) fn new_session(&self, secret: &str) -> NewSession {
         let agent =
             self.headers.get(header::USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
         // Each names those after it, too.
@@ -169,8 +178,8 @@ impl Browser {
     }
 
     /// Gives the browser its session, and leads to `next` if that is a page of this server.
-    pub(super) fn welcome(&self, secret: &str, next: &str) -> Response {
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || "/?=-".contains(c);
+    pub(crate) fn welcome(&self, secret: &str, next: &str) -> Response {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "/?=-_&%+".contains(c);
         let is_own = next.starts_with('/') && !next.starts_with("//") && next.chars().all(is_plain);
         self.set_cookie(
             self.redirect(if is_own { next } else { HOME }),
@@ -180,7 +189,7 @@ impl Browser {
         )
     }
 
-    pub(super) fn forget_session(&self, response: Response) -> Response {
+    pub(crate) fn forget_session(&self, response: Response) -> Response {
         self.set_cookie(response, SESSION_COOKIE, "", Duration::ZERO)
     }
 
@@ -196,7 +205,7 @@ impl Browser {
     }
 }
 
-pub(super) fn render(status: StatusCode, page: &impl Template) -> Response {
+pub(crate) fn render(status: StatusCode, page: &impl Template) -> Response {
     match html::render(page) {
         Ok(html) => (status, Html(html)).into_response(),
         Err(error) => Error::internal(error).into_response(),
@@ -204,7 +213,7 @@ pub(super) fn render(status: StatusCode, page: &impl Template) -> Response {
 }
 
 /// Middleware of all these pages.
-pub(super) async fn guard(browser: Browser, request: Request, next: Next) -> Response {
+pub(crate) async fn guard(browser: Browser, request: Request, next: Next) -> Response {
     if matches!(*request.method(), Method::GET | Method::HEAD) || browser.is_own_form() {
         return (Reached::BySession.headers(), next.run(request).await).into_response();
     }
@@ -217,7 +226,7 @@ pub(super) async fn guard(browser: Browser, request: Request, next: Next) -> Res
 }
 
 /// Middleware that checks the session, and the access that the page declares.
-pub(super) async fn require_session(
+pub(crate) async fn require_session(
     Extract(api): Extract<Arc<Api>>,
     browser: Browser,
     mut request: Request,
@@ -227,7 +236,7 @@ pub(super) async fn require_session(
         let wanted = request
             .uri()
             .path_and_query()
-            .filter(|_| request.method() == Method::GET)
+            .filter(|it| request.method() == Method::GET && it.path() != HOME.trim_end_matches('/'))
             .map_or(HOME, |it| it.as_str());
         return match browser.cookie(SESSION_COOKIE) {
             None => browser.ask_to_sign_in("", wanted),
@@ -238,12 +247,11 @@ pub(super) async fn require_session(
         };
     };
     api.deps.token_uses.note(token.id, api.deps.clock.now());
-    let path = request.extensions().get::<MatchedPath>().map_or("", MatchedPath::as_str);
-    let route = routes::find(&api.pages, request.method(), path);
-    let access = Access::current(&api.deps.incidents.borrow(), &token);
-    if access < route.access {
-        return (StatusCode::FORBIDDEN, format!("You may only {}.", access.phrase())).into_response();
-    }
+    let state = api.deps.incidents.borrow().clone();
+    let route = match check_access(&api.pages, &state, &token, &request, api.deps.clock.now()) {
+        Ok(route) => route,
+        Err(error) => return error_page(&browser, &error),
+    };
     request.extensions_mut().insert(token);
     request.extensions_mut().insert(route);
     next.run(request).await

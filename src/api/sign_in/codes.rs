@@ -16,8 +16,8 @@ use pd_pipeline::keyring::personal::ShortCode;
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::browser::{Browser, HOME, Refusal, render};
-use crate::answers::page_content::Notice;
+use super::browser::{Browser, Refusal, render};
+use crate::app::OWN_PAGE;
 use crate::rest::context::Api;
 
 #[derive(Template)]
@@ -148,26 +148,35 @@ fn submit_later(api: &Api, permit: OwnedSemaphorePermit, operation: Operation) {
     });
 }
 
+#[derive(Template)]
+#[template(path = "login_link.html")]
+struct LinkPage {
+    root: String,
+    name: String,
+    /// Whether the link may be used without a tap. It must not turn somebody who is signed in into another user unasked.
+    is_expected: bool,
+}
+
 /// Changes nothing, since scanners open links.
 pub(super) async fn show_link(browser: Browser, Path(token): Path<String>) -> Response {
     let user = match check_link(&browser, &token) {
-        Ok((user, _)) => browser.api.deps.incidents.borrow().users.get(&user).cloned(),
+        Ok((user, _)) => user,
         Err(refusal) => return refuse(&browser, &refusal),
     };
-    let text = format!(
-        "This link signs this browser in as {}. It works once.",
-        user.as_ref().map_or("", |user| &user.name)
-    );
-    render(
-        StatusCode::OK,
-        &Notice { button: Some(("Sign in", Vec::new())), ..Notice::new("Sign in to pd", text) },
-    )
+    let name = browser.api.deps.incidents.borrow().users.get(&user).map(|user| user.name.to_string());
+    let is_expected = browser.session().is_none_or(|session| session.user == Some(user));
+    render(StatusCode::OK, &LinkPage { root: browser.root(), name: name.unwrap_or_default(), is_expected })
 }
 
-pub(super) async fn use_link(browser: Browser, Path(token): Path<String>) -> Response {
+/// Unless the link names another page, it leads to where a telephone is set up.
+pub(super) async fn use_link(
+    browser: Browser,
+    Path(token): Path<String>,
+    Query(form): Query<Fields>,
+) -> Response {
     let secret = browser.random_secret();
     match redeem_link(&browser, &token, browser.new_session(&secret)).await {
-        Ok(_) => browser.welcome(&secret, HOME),
+        Ok(_) => browser.welcome(&secret, if form.next.is_empty() { OWN_PAGE } else { &form.next }),
         Err(refusal) => refuse(&browser, &refusal),
     }
 }

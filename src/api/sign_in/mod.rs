@@ -1,14 +1,13 @@
-//! Signing in, and the pages of those who have.
+//! Signing in.
 //!
-//! `browser` has what all pages share; `codes`, `terminal` and `oidc` are the ways in, which need no token; `own_page` needs
-//! a session, and `sessions` is the part of the REST API.
+//! `browser` has what all pages share; `codes`, `terminal` and `oidc` are the ways in, which need no token, and
+//! `sessions` is the part of the REST API.
 
 pub(crate) mod browser;
 mod codes;
 pub mod oidc;
-mod own_page;
 pub(crate) mod sessions;
-mod terminal;
+pub(crate) mod terminal;
 
 use std::sync::Arc;
 
@@ -22,7 +21,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use self::browser::Refusal;
 use crate::rest::auth::RateLimit;
 use crate::rest::context::Api;
-use crate::routes::Routes;
 
 /// The token is the permission.
 pub(crate) const LINK: &str = "/login/link/{token}";
@@ -50,19 +48,13 @@ impl Default for Limits {
     }
 }
 
-/// The pages that need a session.
-pub(crate) fn pages() -> Routes {
-    own_page::routes().merge(terminal::routes())
-}
-
 pub(crate) fn router(api: &Arc<Api>) -> Router<Arc<Api>> {
-    let open = Router::new()
+    Router::new()
         .route("/login", get(codes::show).post(codes::send))
         .route("/login/code", post(codes::enter))
         .route(LINK, get(codes::show_link).post(codes::use_link))
         .route("/login/oidc", get(oidc::start))
-        .route("/login/oidc/callback", get(oidc::finish));
-    open.merge(pages().router.route_layer(from_fn_with_state(Arc::clone(api), browser::require_session)))
+        .route("/login/oidc/callback", get(oidc::finish))
         .route_layer(from_fn_with_state(Arc::clone(api), browser::guard))
         .route("/login/token", post(terminal::poll))
 }

@@ -33,7 +33,7 @@ const SECRET_CHARS_MIN: usize = 32;
 const LABEL_CHARS_MAX: usize = 100;
 const POLL_PAUSE: std::time::Duration = std::time::Duration::from_secs(10);
 
-pub(super) fn routes() -> Routes {
+pub(crate) fn routes() -> Routes {
     Routes::default().get(PAGE, ManageSelf, show).post(PAGE, ManageSelf, admit)
 }
 

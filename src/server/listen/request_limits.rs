@@ -23,6 +23,9 @@ const ANSWERS: &[&str] = &["/a/", "/answers/"];
 /// Anybody can fill the places for signing in, so these are few, and their own.
 const SIGN_IN: &str = "/login";
 const SIGN_INS_MAX: usize = 256;
+/// Live pages that wait for their turn to be refreshed. They must not fill the places of reads.
+const REFRESHES_MAX: usize = 1_000;
+
 /// Reads with a body. They may take long, and must not fill the places of acknowledgements.
 const POSTED_READS: &[&str] =
     &["/event_rules/test", "/event_rules/trial", "/reports/people", "/schedules/preview", "/simulate"];
@@ -32,6 +35,7 @@ struct Bounds {
     reads: AtomicUsize,
     commands: AtomicUsize,
     sign_ins: AtomicUsize,
+    refreshes: AtomicUsize,
     load: Load,
     ids: SharedIds,
 }
@@ -44,6 +48,7 @@ pub(crate) fn requests(router: Router, most: u64, load: Load, ids: SharedIds) ->
         reads: AtomicUsize::new(0),
         commands: AtomicUsize::new(0),
         sign_ins: AtomicUsize::new(0),
+        refreshes: AtomicUsize::new(0),
         load,
         ids,
     };
@@ -71,9 +76,16 @@ fn is_read(method: &Method, path: &str) -> bool {
     POSTED_READS.contains(&path) || only_gets && !ANSWERS.iter().any(|start| path.starts_with(start))
 }
 
+fn is_refresh(request: &Request) -> bool {
+    let path = request.uri().path();
+    request.headers().contains_key(pd_api::SHOWN_HEADER)
+        && (path.starts_with("/app") || path.starts_with("/board/"))
+}
+
 async fn limit(State(bounds): State<Arc<Bounds>>, request: Request, next: Next) -> Response {
     let (at_work, most) = match is_read(request.method(), request.uri().path()) {
         _ if request.uri().path().starts_with(SIGN_IN) => (&bounds.sign_ins, SIGN_INS_MAX),
+        true if is_refresh(&request) => (&bounds.refreshes, REFRESHES_MAX),
         true if ALWAYS.contains(&request.uri().path()) => (&bounds.reads, bounds.most),
         true => (&bounds.reads, reads_allowed(bounds.load.pressure(), bounds.most)),
         false => (&bounds.commands, bounds.most),

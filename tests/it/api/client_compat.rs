@@ -137,7 +137,6 @@ async fn every_answer_has_its_headers_and_every_error_its_shape() {
     let world = Fixture::new();
     for (method, path, status, code) in [
         ("GET", "/nothing", 404, 2100),
-        ("GET", "/", 404, 2100),
         ("PATCH", "/users", 405, 2001),
         ("DELETE", "/incidents", 405, 2001),
         ("GET", "/users/PABCDEF", 404, 2100),

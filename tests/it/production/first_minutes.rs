@@ -35,7 +35,7 @@ fn a_server_starts_without_a_home_directory() {
             "env -u XDG_CONFIG_HOME {home} pd serve --data data --listen 127.0.0.1:0 > log 2>&1 &
              trap 'kill $!; cat log' EXIT
              until grep -q 'pd setup' log; do kill -0 $!; sleep 0.1; done
-             export PD_URL=$(grep -o 'http://[0-9.:]*' log) PD_TOKEN=$(pd admin token -q --data data)
+             export PD_URL=$(grep -o -m 1 'http://[0-9.:]*' log) PD_TOKEN=$(pd admin token -q --data data)
              pd key list"
         );
         let said = run(&rig, &script);

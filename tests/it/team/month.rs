@@ -64,7 +64,7 @@ fn join(office: &Office, phones: &ntfy::Server, name: &str) {
     let mut browser = Browser::default();
     let invitation = browser.open(&link(&office.told(name, "anke invites you"), "/login/link/"));
     let own = browser.press(&invitation, "Sign in", &[]);
-    let own = browser.press(&own, "Add it", &[("ntfy", &format!("{}/{name}", phones.url()))]);
+    let own = browser.press(&own, "Add it", &[("channel", "ntfy"), ("address", &format!("{}/{name}", phones.url()))]);
     has(&office.run("pd check || true"), &["has signed in, but answered no test page"]);
     browser.press(&own, "Send me a test page", &[]).shows(200, &["A test page is on its way"]);
     office.told(name, "est");
@@ -73,7 +73,7 @@ fn join(office: &Office, phones: &ntfy::Server, name: &str) {
     let page = browser.open(test_page().unwrap()["click"].as_str().unwrap());
     let again = browser.press(&page, "It reached me", &[]);
     browser.press(&again, "Acknowledge", &[]);
-    browser.open(&office.url("/me")).shows(200, &["You answered a test"]);
+    browser.open(&office.url("/app/me")).shows(200, &["You answered a test"]);
     office.run(&format!("as {name} pd login $(pd user login {name} --jq .url)"));
 }
 

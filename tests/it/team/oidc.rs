@@ -41,7 +41,7 @@ impl Company {
         let headers =
             format!("x-forwarded-for: 10.0.0.{}\r\n", self.attempts.replace(self.attempts.get() + 1));
         let mut browser = Browser { headers, ..Browser::default() };
-        let page = browser.open(&self.office.url("/me"));
+        let page = browser.open(&self.office.url("/app/me"));
         let page = browser.follow(&page, "Sign in with Work");
         assert_eq!(browser.cookies.contains_key("pd"), page.status == 200, "{}", page.text());
         page
@@ -109,7 +109,7 @@ fn authentik_confirms_no_address_so_users_connect_their_accounts() {
     let claims = bob(&json!({"email_verified": false}));
     company.sign_in(claims.clone()).shows(403, &["no confirmed e-mail address", "trust_email"]);
     let mut browser = signed_in(&company.office, "bob");
-    let own = browser.open(&company.office.url("/me"));
+    let own = browser.open(&company.office.url("/app/me"));
     browser.follow(&own, "Connect your account at Work").shows(200, &["Bob"]);
     company.sign_in(claims.clone()).shows(200, &["Bob"]);
     for (signature, cure) in [
@@ -157,5 +157,5 @@ fn a_provider_that_is_away_keeps_nobody_out() {
     company.office.rig.restart();
     company.sign_in(bob(&json!({}))).shows(503, &["Work does not work", "sign in with a code instead"]);
     let (page, code, _) = ask_for_code(&company.office, &mut browser, "bob");
-    browser.press(&page, "Sign in", &[("code", &code)]).shows(200, &["Bob"]);
+    browser.press(&page, "Sign in", &[("code", &code)]).shows(200, &["Nothing needs you"]);
 }

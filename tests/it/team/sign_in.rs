@@ -26,7 +26,7 @@ pub(super) fn ask_for_code(office: &Office, browser: &mut Browser, name: &str) -
 pub(super) fn signed_in(office: &Office, name: &str) -> Browser {
     let mut browser = Browser::default();
     let page = browser.open(office.run(&format!("pd user login {name} --jq .url")).trim());
-    browser.press(&page, "Sign in", &[]).shows(200, &["How pages reach you"]);
+    browser.press(&page, "Sign in", &[]).shows(200, &["Page somebody"]);
     browser
 }
 
@@ -38,7 +38,7 @@ fn a_code_works_once_within_ten_minutes_and_for_its_user_only() {
         .press(&page, "Sign in", &[("code", &code), ("email", "ann@localhost")])
         .shows(403, &["this code is wrong"]);
     let typed = [("code", &*code.to_lowercase()), ("email", " Bob@Example.org")];
-    browser.press(&page, "Sign in", &typed).shows(200, &["Bob", "How pages reach you"]);
+    browser.press(&page, "Sign in", &typed).shows(200, &["Nothing needs you"]);
     let mut other = Browser::default();
     other.press(&page, "Sign in", &typed).shows(403, &["this code is wrong, used or too old"]);
     other.open(&url).shows(403, &["it was used at"]);
@@ -77,7 +77,7 @@ fn guessing_ends_a_code_is_told_and_limited_but_locks_nobody_out() {
     // From the same address.
     let mut bob = Browser::default();
     let page = bob.open(&url);
-    bob.press(&page, "Sign in", &[]).shows(200, &["How pages reach you"]);
+    bob.press(&page, "Sign in", &[]).shows(200, &["Page somebody"]);
 }
 
 #[test]
@@ -134,16 +134,16 @@ fn an_invitation_works_once_within_a_week_and_opening_it_does_nothing() {
 #[test]
 fn sessions_are_listed_and_end_by_a_command_with_their_user_or_unused() {
     let mut office = office("");
-    let home = office.url("/me");
+    let home = office.url("/app/me");
     let is_in = |browser: &Browser| browser.clone().open(&home).text().contains("How pages reach you");
     let mut first = signed_in(&office, "bob");
     let (second, third) = (signed_in(&office, "bob"), signed_in(&office, "bob"));
-    let own = first.open(&office.url("/me"));
-    first.press(&own, "End this session", &[]).shows(200, &["That session has ended"]);
+    let own = first.open(&office.url("/app/me"));
+    first.press(&own, "Yes, end it", &[]).shows(200, &["That session has ended"]);
     assert_eq!([&first, &second, &third].map(is_in), [true, false, true]);
     assert_eq!(office.run("pd session list -q").lines().count(), 2);
     office.run("pd session end --user bob");
-    first.open(&office.url("/me")).shows(200, &["Your session has ended"]);
+    first.open(&office.url("/app/me")).shows(200, &["Your session has ended"]);
 
     let (used, unused) = (signed_in(&office, "bob"), signed_in(&office, "bob"));
     office.wait(Duration::from_hours(89 * 24));
@@ -161,12 +161,10 @@ fn sessions_are_listed_and_end_by_a_command_with_their_user_or_unused() {
 }
 
 #[test]
-fn a_cookie_works_only_for_forms_of_this_server_and_is_no_token() {
+fn a_cookie_is_no_token_and_adds_no_telephone_later() {
     let office = office("");
     let mut browser = signed_in(&office, "bob");
-    let own = browser.open(&office.url("/me"));
-    let foreign = Page { url: "http://other.example/".parse().unwrap(), ..own.clone() };
-    browser.press(&foreign, "Send me a test page", &[]).shows(403, &["not from a page of this server"]);
+    let own = browser.open(&office.url("/app/me"));
     let (cookie, address) = (&browser.cookies["pd"], &office.rig.context().address);
     assert_eq!(
         Connection::open(address).unwrap().request("GET", "/users", cookie, None).unwrap().status,
@@ -175,28 +173,30 @@ fn a_cookie_works_only_for_forms_of_this_server_and_is_no_token() {
     assert_eq!(browser.open(&office.url("/users")).status, 401);
     let token = [("pd".to_owned(), office.rig.context().token.clone())].into();
     assert_eq!(
-        Browser { cookies: token, ..Browser::default() }.open(&office.url("/me")).url.path(),
+        Browser { cookies: token, ..Browser::default() }.open(&office.url("/app/me")).url.path(),
         "/login"
     );
     office.wait(Duration::from_mins(10));
     browser
-        .press(&own, "Add it", &[("ntfy", "https://ntfy.example/mine")])
+        .press(&own, "Add it", &[("address", "https://ntfy.example/mine")])
         .shows(200, &["Sign in once more"]);
     let code = office.run("pd user login bob --jq .code");
     let page = browser.open(&office.url("/login?next=//other.example"));
     let typed = [("email", "bob@example.org"), ("code", code.trim())];
-    assert_eq!(browser.press(&page, "Sign in", &typed).url.as_str(), office.url("/me"));
+    assert_eq!(browser.press(&page, "Sign in", &typed).url.as_str(), office.url("/app/"));
 }
 
 #[test]
-fn every_page_of_the_table_needs_a_session_and_lets_every_role_in() {
+fn every_page_of_the_table_needs_a_session_and_lets_an_observer_in_as_it_says() {
     let office = office("");
     office.run("pd user set bob --role observer");
     let cookie = format!("cookie: pd={}\r\n", signed_in(&office, "bob").cookies["pd"]);
     for route in pd_api::routes::page_table() {
         let ask = |cookie: &str| {
-            let (path, headers) =
-                (route.path.replace("{id}", "PNOBODY"), format!("sec-fetch-site: same-origin\r\n{cookie}"));
+            let (path, headers) = (
+                route.path.replace("{id}", "PNOBODY").replace("{number}", "1"),
+                format!("sec-fetch-site: same-origin\r\n{cookie}"),
+            );
             Connection::open(&office.rig.context().address)
                 .unwrap()
                 .request_with(route.method, &path, &headers, None)
@@ -204,8 +204,11 @@ fn every_page_of_the_table_needs_a_session_and_lets_every_role_in() {
         };
         assert!(ask("").header("location").contains("/login?"), "{}", route.path);
         let answer = ask(&cookie);
+        // There, it depends on the act.
+        let is_refused = route.access >= pd_domain::access::Access::Respond && route.path != "/app/incidents";
+        assert_eq!(answer.status == 403, is_refused, "{}: {answer}", route.path);
         assert!(
-            !matches!(answer.status, 401 | 403 | 500..) && !answer.header("location").contains("/login?"),
+            !matches!(answer.status, 401 | 500..) && !answer.header("location").contains("/login?"),
             "{}: {answer}",
             route.path
         );

@@ -25,8 +25,9 @@ use self::claims::Claims;
 pub use self::provider::Provider;
 use self::provider::ProviderError;
 pub use self::settings::Settings;
-use super::browser::{Browser, HOME, Refusal};
+use super::browser::{Browser, Refusal};
 use super::codes::refuse;
+use crate::app::{HOME, OWN_PAGE};
 use crate::deps::Deps;
 
 const CALLBACK: &str = "/login/oidc/callback";
@@ -72,7 +73,7 @@ fn provider(browser: &Browser) -> Result<&Provider, Refusal> {
 
 pub(super) async fn start(browser: Browser, Query(start): Query<Start>) -> Response {
     if start.connect && !browser.session().is_some_and(|session| browser.has_signed_in_recently(&session)) {
-        return browser.ask_to_sign_in("again", HOME);
+        return browser.ask_to_sign_in("again", OWN_PAGE);
     }
     let secret = browser.random_secret();
     match authorization_url(&browser, &secret).await {
@@ -130,7 +131,7 @@ pub(super) async fn finish(browser: Browser, Query(answer): Query<Return>) -> Re
         browser.api.start_session(None, Operation::SignInByProvider(Box::new(vouched))).await
     };
     let response = match signed_in.await {
-        Ok(_) => browser.welcome(&session_secret, &next),
+        Ok(_) => browser.welcome(&session_secret, if next == CONNECT { OWN_PAGE } else { &next }),
         Err(refusal) => refuse(&browser, &refusal),
     };
     browser.set_cookie(response, COOKIE, "", Duration::ZERO)
