@@ -1,17 +1,24 @@
-//! `pd open`: opens incident pages in the browser.
+//! `pd open`: opens the app, or the pages of incidents, in the browser.
 
 use std::process::{Command, Stdio};
 
+use http::Method;
+use pd_base::kind::Kind;
+use pd_client::{Client, Request};
 use pd_wire::rest::incident::Incident;
+use pd_wire::rest::sign_in::SignInCode;
+use serde_json::json;
 
 use super::change_status;
 use super::view;
 use crate::error::{CliError, Exit};
+use crate::lookup;
 use crate::output::escape;
 use crate::session::{Session, env, incident_names};
 
 const EXAMPLES: &str = "\
 Examples:
+  $ pd open
   $ pd open 12
 
   Only print the URL:
@@ -19,14 +26,15 @@ Examples:
 
 const PAGES_MAX: usize = 10;
 
-/// Open incidents in the browser
+/// Open the app or incidents in the browser
 ///
-/// Uses the program in BROWSER, or the desktop's browser. Without one, prints the URLs.
+/// Uses the program in BROWSER, or the desktop's browser. Without one, prints the URLs. The app opens signed in, also for a
+/// single incident. The URLs that are printed for incidents only show them, and can be passed on.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
     /// Numbers, ids or dedup keys; `-` reads them from standard input, one a line
-    #[arg(value_name = "INCIDENT", required = true)]
+    #[arg(value_name = "INCIDENT")]
     incidents: Vec<String>,
     /// Print the URLs instead
     #[arg(long)]
@@ -34,6 +42,9 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    if args.incidents.is_empty() {
+        return open_app(session, args.print).await;
+    }
     let names = incident_names(args.incidents)?;
     if names.len() > PAGES_MAX && !args.print {
         let message = format!("{} pages are more than a browser should open at once", names.len());
@@ -46,16 +57,40 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
     for incident in &found {
         let url = page_url(incident)?;
-        let opened = !args.print && open_browser(url);
+        let in_app = match found.len() == 1 && !args.print && browser().is_some() {
+            // PagerDuty, earlier releases and limited tokens have only the page.
+            true => sign_in_link(&client, &format!("/app/incidents/{}", incident.incident_number)).await.ok(),
+            false => None,
+        };
+        let opened = !args.print && open_browser(in_app.as_deref().unwrap_or(url));
         if opened && session.out.is_prose() {
             session.out.note(&format!("opened {} in the browser", view::headline(incident)));
         } else {
             let now = session.now();
-            let object = serde_json::json!({"id": incident.head.id, "html_url": url, "opened": opened});
+            let object = json!({"id": incident.head.id, "html_url": url, "opened": opened});
             session.out.object("incident", &object, |_| escape(url), now)?;
         }
     }
     Ok(Exit::Ok)
+}
+
+async fn open_app(session: &mut Session, prints: bool) -> anyhow::Result<Exit> {
+    let url = sign_in_link(&session.client().await?, "/app/").await?;
+    let opened = !prints && open_browser(&url);
+    let text = if opened { "opened the app in the browser".to_owned() } else { escape(&url) };
+    session.out.object("app", &json!({"url": url, "opened": opened}), |_| text, session.now())?;
+    if !opened && session.out.is_text() {
+        session.out.note("this link signs you in: once, within 10 minutes");
+    }
+    Ok(Exit::Ok)
+}
+
+/// A link that signs the client's user in without a tap, and leads to this page.
+pub(crate) async fn sign_in_link(client: &Client, page: &str) -> anyhow::Result<String> {
+    let path = format!("/users/{}/sign_in_codes", lookup::id(client, Kind::User, "me").await?);
+    let code = client.one::<SignInCode>(&Request::command(Method::POST, path, json!({}))).await?.into_inner();
+    let url = code.url.filter(|url| url.starts_with("http://") || url.starts_with("https://"));
+    Ok(format!("{}?next={page}#now", url.ok_or_else(|| CliError::failed("the server has given no link"))?))
 }
 
 /// The page's URL, which must be http or https to be given to a browser.
@@ -68,17 +103,17 @@ fn page_url(incident: &Incident) -> anyhow::Result<&str> {
     Err(CliError::usage(message, "`pd show` shows it here").into())
 }
 
-/// Opens the URL. `false`: there is no browser, or it failed.
-pub(crate) fn open_browser(url: &str) -> bool {
-    let named = env("BROWSER");
+/// The program that opens URLs, with its options.
+fn browser() -> Option<String> {
     let on_desktop =
         cfg!(target_os = "macos") || env("DISPLAY").is_some() || env("WAYLAND_DISPLAY").is_some();
     let usual = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
-    let program = match &named {
-        Some(program) => program.as_str(),
-        None if on_desktop => usual,
-        None => return false,
-    };
+    env("BROWSER").or_else(|| on_desktop.then(|| usual.to_owned()))
+}
+
+/// Opens the URL. `false`: there is no browser, or it failed.
+pub(crate) fn open_browser(url: &str) -> bool {
+    let Some(program) = browser() else { return false };
     // Without a shell, which would interpret characters of the URL.
     let mut parts = program.split_whitespace();
     let Some(program) = parts.next() else { return false };

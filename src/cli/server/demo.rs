@@ -16,6 +16,7 @@ use tokio::signal::unix::{Signal as Signals, SignalKind, signal};
 
 use crate::child;
 use crate::error::{CliError, Exit};
+use crate::incidents::open::{open_browser, sign_in_link};
 use crate::output::{Tone, escape_json};
 use crate::session::Session;
 use actors::Actors;
@@ -52,6 +53,9 @@ pub(crate) struct Args {
     /// Print the story instead of opening the terminal UI
     #[arg(long)]
     no_tui: bool,
+    /// Do not open the app in a browser
+    #[arg(long)]
+    no_browser: bool,
     /// How many times faster the story runs
     #[arg(long, value_name = "TIMES", default_value = "1", value_parser = story::pace)]
     speed: Pace,
@@ -90,6 +94,11 @@ async fn run_story(session: &mut Session, args: &Args, server: &mut Server) -> a
     let contexts = server.contexts();
     let cast = actors::prepare(session, &contexts, args.speed).await?;
     let view = !args.no_tui && std::io::stdout().is_terminal() && std::io::stdin().is_terminal();
+    if std::io::stdout().is_terminal() && !args.no_browser && !args.exit {
+        let url = sign_in_link(cast.owner(), "/app/").await?;
+        // Some browsers return only when they are closed.
+        std::thread::spawn(move || open_browser(&url));
+    }
     let came = tokio::select! {
         biased;
         how = server.wait_for_exit() => Err(how),
@@ -111,7 +120,7 @@ async fn print_story(
     contexts: &Path,
 ) -> anyhow::Result<Exit> {
     let said = format!(
-        "A server is running, with ann, bob and carol. Use it from another terminal:\n  PD_CONFIG={} pd list\n",
+        "A server is running, with ann, bob and carol. Use it from another terminal:\n  PD_CONFIG={0} pd list\n  PD_CONFIG={0} pd open\n",
         contexts.display()
     );
     if session.out.is_text() {

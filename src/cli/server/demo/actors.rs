@@ -99,6 +99,10 @@ async fn put_on_call(session: &Session, owner: &Client, schedule: &str, user: &U
 }
 
 impl Actors {
+    pub(super) fn owner(&self) -> &Client {
+        &self.owner
+    }
+
     pub(super) async fn perform_action(&self, deed: StepAction) -> anyhow::Result<()> {
         match deed {
             StepAction::Trigger(it) => self.send_event(&it.event(None)).await,
