@@ -1,10 +1,13 @@
-//! A team that runs itself, by the real program: joining, signing in, holidays, cover, changes and leaving.
+//! A team that runs itself, by the real program: joining, signing in, the app, holidays, cover, changes and leaving.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod app;
 mod calendars;
 mod changes;
+mod in_chromium;
 mod month;
 mod oidc;
+mod push;
 mod sign_in;
 
 use std::cell::RefCell;
@@ -44,7 +47,7 @@ impl Office {
         // The first start finds the address.
         office.rig.up();
         office.rig.keep_address();
-        let local = "[deliver.ntfy]\nallow = '127.0.0.1'\n[deliver.webhook]\nallow = '127.0.0.1'";
+        let local = "[deliver.ntfy]\nallow = '127.0.0.1'\n[deliver.webhook]\nallow = '127.0.0.1'\n[deliver.web_push]\nallow = '127.0.0.1'";
         let (url, relay) = (office.rig.url(), office.relay.config());
         office.rig.configure(&format!("public_url = '{url}'\n{config}\n{relay}\n{local}"));
         office.rig.restart();

@@ -64,7 +64,11 @@ fn join(office: &Office, phones: &ntfy::Server, name: &str) {
     let mut browser = Browser::default();
     let invitation = browser.open(&link(&office.told(name, "anke invites you"), "/login/link/"));
     let own = browser.press(&invitation, "Sign in", &[]);
-    let own = browser.press(&own, "Add it", &[("channel", "ntfy"), ("address", &format!("{}/{name}", phones.url()))]);
+    let own = browser.press(
+        &own,
+        "Add it",
+        &[("channel", "ntfy"), ("address", &format!("{}/{name}", phones.url()))],
+    );
     has(&office.run("pd check || true"), &["has signed in, but answered no test page"]);
     browser.press(&own, "Send me a test page", &[]).shows(200, &["A test page is on its way"]);
     office.told(name, "est");

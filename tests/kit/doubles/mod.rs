@@ -18,3 +18,4 @@ pub mod smtp;
 pub mod teams;
 pub mod telegram;
 pub mod twilio;
+pub mod web_push;

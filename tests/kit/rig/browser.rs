@@ -68,6 +68,7 @@ impl Browser {
         let (form, button) = found.unwrap_or_else(|| panic!("no button {label}: {}", page.text()));
         let mut fields: BTreeMap<_, _> = tags(form, "input")
             .chain(tags(form, "select"))
+            .chain(tags(form, "textarea"))
             .chain([button])
             .filter_map(|tag| Some((attribute(tag, "name")?, attribute(tag, "value").unwrap_or_default())))
             .collect();

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 pub mod browser;
+pub mod chromium;
 mod clock;
 pub mod disk_faults;
 pub mod http;

@@ -1,0 +1,8 @@
+const { configs } = require('@eslint/js');
+const globals = require('globals');
+
+module.exports = [
+  configs.recommended,
+  { files: ['**/app.js'], languageOptions: { globals: globals.browser } },
+  { files: ['**/worker.js'], languageOptions: { globals: globals.serviceworker } },
+];

@@ -1,0 +1,202 @@
+//! What the app and the board refuse, and what they weigh.
+
+use pd_kit::rig::browser::{Browser, Page};
+use pd_kit::rig::http::{Connection, Response};
+
+use super::sign_in::signed_in;
+use super::{Office, has};
+
+/// Those that need no incident.
+pub(super) const SCREENS: [&str; 12] = [
+    "/app/",
+    "/app/incidents",
+    "/app/on_call",
+    "/app/page",
+    "/app/services",
+    "/app/policies",
+    "/app/check",
+    "/app/reports",
+    "/app/reports?of=services",
+    "/app/reports?of=noise",
+    "/app/reports?of=promise",
+    "/app/me",
+];
+
+/// Bob is on call for `shop` this week, and Carol the next. Dan is in `backup`.
+pub(super) fn office() -> Office {
+    let office = Office::open("");
+    office.run(
+        "for name in bob carol dan; do pd user create \"$name <$name@example.org>\"; done
+        pd schedule create primary --weekly bob,carol; pd schedule create backup --weekly dan,carol
+        pd team create store bob carol dan
+        pd policy create ops primary backup --team store; pd service create shop --policy ops",
+    );
+    office
+}
+
+pub(super) fn status(office: &Office, number: u32) -> String {
+    office.run(&format!("pd show {number} --jq .status")).trim().to_owned()
+}
+
+fn get(office: &Office, browser: &Browser, path: &str, headers: &str) -> Response {
+    let headers = format!("cookie: pd={}\r\n{headers}", browser.cookies["pd"]);
+    Connection::open(&office.rig.context().address)
+        .unwrap()
+        .request_with("GET", path, &headers, None)
+        .unwrap()
+}
+
+#[test]
+fn another_site_and_an_observer_cannot_acknowledge() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    office.run("pd user create 'olga <olga@example.org>' --role observer");
+    let (mut bob, mut olga) = (signed_in(&office, "bob"), signed_in(&office, "olga"));
+    let own = bob.open(&office.url("/app/incidents/1"));
+    let absolute = own.html.replace("action=\"", &format!("action=\"{}", office.url("")));
+    let forged = Page { url: "http://127.0.0.1:1/".parse().unwrap(), html: absolute, ..own.clone() };
+    bob.press(&forged, "Acknowledge", &[]).shows(403, &["not from a page of this server"]);
+    assert!(
+        !olga.open(&office.url("/app/incidents/1")).shows(200, &["disk full"]).text().contains("Resolve")
+    );
+    for button in ["Acknowledge", "Yes, it is resolved", "1 hour"] {
+        olga.press(&own, button, &[]).shows(403, &[]);
+    }
+    assert_eq!(status(&office, 1), "triggered");
+    olga.press(&own, "Get its status updates", &[]).shows(200, &["Unsubscribe"]);
+    let elsewhere = bob.press(&own, "Acknowledge", &[("back", "//other.example/")]);
+    assert_eq!((elsewhere.url.path(), &*status(&office, 1)), ("/app/", "acknowledged"));
+}
+
+#[test]
+fn each_screen_comes_in_one_round_trip_and_in_no_frame() {
+    let office = office();
+    office.run(
+        "for n in $(seq 60); do pd trigger \"host $RANDOM: check $(echo $n | md5sum)\" --service shop; done",
+    );
+    office.rig.wait_until_idle();
+    let bob = signed_in(&office, "bob");
+    let script = get(&office, &bob, "/app/app.js", "accept-encoding: gzip\r\n").body.len();
+    for path in SCREENS.into_iter().chain(["/app/incidents/1"]) {
+        let page = get(&office, &bob, path, "accept-encoding: gzip\r\n");
+        assert_eq!(
+            (page.status, page.header("content-encoding"), page.header("x-frame-options")),
+            (200, "gzip", "DENY"),
+            "{path}"
+        );
+        assert!(page.body.len() + script < 14_000, "{path}: {} and {script} bytes", page.body.len());
+        has(page.header("content-security-policy"), &["default-src 'none'", "frame-ancestors 'none'"]);
+        assert!(!page.header("content-security-policy").contains("unsafe"));
+    }
+}
+
+#[test]
+fn a_live_page_is_sent_again_only_when_something_has_happened() {
+    let office = office();
+    let bob = signed_in(&office, "bob");
+    office.rig.wait_until_idle();
+    let shown = format!("pd-shown: {}\r\n", get(&office, &bob, "/app/", "").header("pd-shown"));
+    assert_eq!(get(&office, &bob, "/app/", &shown).status, 204);
+    office.trigger("shop", "disk full");
+    has(&String::from_utf8(get(&office, &bob, "/app/", &shown).body).unwrap(), &["disk full"]);
+}
+
+#[test]
+fn a_form_that_is_sent_twice_pages_once() {
+    let office = office();
+    let mut bob = signed_in(&office, "bob");
+    let form = bob.open(&office.url("/app/page"));
+    let dan = office.run("pd user show dan --jq .id");
+    let typed = [("whom", dan.trim()), ("title", "the door is stuck"), ("details", ""), ("urgency", "high")];
+    for _ in 0..2 {
+        assert_eq!(bob.press(&form, "Page them now", &typed).url.path(), "/app/incidents/1");
+    }
+    office.told("dan", "the door is stuck");
+    assert_eq!(office.run("pd list -q").lines().count(), 1);
+}
+
+#[test]
+fn the_link_of_a_board_opens_that_board_and_nothing_else() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    office.trigger("default", "of another team");
+    let url = office.run("pd feed create --board store --jq .url");
+    let (secret, mut screen) = (url.trim().rsplit('/').next().unwrap(), Browser::default());
+    let text = screen.open(url.trim()).shows(200, &["disk full", "bob"]).text();
+    assert!(!text.contains("of another team") && !text.contains('@') && screen.cookies.is_empty(), "{text}");
+    let calendar = office.run("pd feed create --user bob --jq .url");
+    let (place, other) = calendar.trim().rsplit_once('/').unwrap();
+    let other = other.trim_end_matches(".ics");
+    assert_eq!(screen.open(&format!("{place}/{secret}.ics")).status, 404);
+    screen.open(&office.url(&format!("/board/{other}"))).shows(404, &["This board has ended"]);
+    let mut connection = Connection::open(&office.rig.context().address).unwrap();
+    assert_eq!(connection.request("GET", "/incidents", secret, None).unwrap().status, 401);
+    assert_eq!(connection.request("POST", &format!("/board/{secret}"), "", None).unwrap().status, 405);
+    screen.cookies.insert("pd".to_owned(), secret.to_owned());
+    assert_eq!(screen.open(&office.url("/app/")).url.path(), "/login");
+    assert!(!office.rig.output().contains(secret));
+}
+
+#[test]
+fn every_action_on_an_incident_does_what_its_button_says() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    office.trigger("shop", "queue grows");
+    let (mut bob, mut carol) = (signed_in(&office, "bob"), signed_in(&office, "carol"));
+    let id = |name: &str| office.run(&format!("pd user show {name} --jq .id")).trim().to_owned();
+    let (carols, dans, url) = (id("carol"), id("dan"), office.url("/app/incidents/1"));
+    // The button, what is typed, and what the page shows afterwards.
+    type Step<'a> = (&'a str, &'a [(&'a str, &'a str)], &'a str);
+    let steps: [Step<'_>; 13] = [
+        ("4 hours", &[], "◔ Snoozed"),
+        ("Give it back", &[], "● Triggered"),
+        ("Page level 2 now", &[], "level 2 of 2"),
+        ("Make it low urgency", &[], "▽ Low"),
+        ("Make it urgent", &[], "▲ High"),
+        ("P2", &[], "High P2"),
+        ("Rename it", &[("text", "disk of db-1")], "#1 disk of db-1"),
+        ("Add the link", &[("value", "https://wiki.example/disks"), ("text", "the runbook")], "the runbook"),
+        ("Send it", &[("text", "we are on it")], "we are on it"),
+        ("Assign it", &[("value", &dans)], "Assigneddan"),
+        ("Ask them", &[("value", &carols), ("text", "you know disks")], "They are asked"),
+        ("Acknowledge", &[], "Acknowledged by you"),
+        ("It was not", &[], "Saved"),
+    ];
+    let mut page = bob.open(&url);
+    for (button, typed, outcome) in steps {
+        page = bob.press(&page, button, typed);
+        page.shows(200, &[outcome]);
+    }
+    let now = carol.open(&office.url("/app/"));
+    carol.press(now.shows(200, &["bob asks you to help: you know disks"]), "I will help", &[]);
+    bob.open(&url).shows(200, &["Helpingcarol"]);
+    let list = bob.open(&office.url("/app/incidents"));
+    bob.press(&list, "Merge them", &[("n", "2,1")]).shows(200, &["Merged", "2 alerts"]);
+    bob.open(&office.url("/app/incidents?status=resolved")).shows(200, &["queue grows"]);
+}
+
+#[test]
+fn a_colleague_takes_a_shift_and_ones_own_settings_change() {
+    let office = office();
+    let (mut bob, mut carol) = (signed_in(&office, "bob"), signed_in(&office, "carol"));
+    let page = bob.open(&office.url("/app/on_call"));
+    let asked = bob.press(&page, "Ask the team", &[]);
+    assert!(!bob.press(&asked, "Withdraw", &[]).text().contains("Requests for cover"));
+    bob.press(&page, "Ask the team", &[("note", "dentist")]);
+    let now = carol.open(&office.url("/app/"));
+    carol
+        .press(now.shows(200, &["For bob in primary: dentist"]), "Take it", &[])
+        .shows(200, &["● You are on call"]);
+    let preview = bob.open(&office.url("/app/on_call/away?first=2099-01-01&last=2099-01-02"));
+    let away = bob.press(&preview, "Yes, I am away", &[]);
+    assert!(!bob.press(&away, "Cancel", &[]).shows(200, &["Removed"]).text().contains("You are away"));
+
+    let own = bob.open(&office.url("/app/me"));
+    bob.press(&own, "Save", &[("zone", "Mars/Olympus")]).shows(400, &["Mars/Olympus", "To the app"]);
+    bob.press(&own, "Save", &[("zone", "Asia/Tokyo")]);
+    has(&office.run("pd user show bob"), &["Asia/Tokyo"]);
+    let method =
+        own.html.split("name=\"method\"><option value=\"").nth(1).unwrap().split('"').next().unwrap();
+    bob.press(&own, "Add the rule", &[("method", method), ("urgency", "high"), ("minutes", "7")])
+        .shows(200, &["Urgent, after 7m"]);
+}

@@ -1,0 +1,201 @@
+//! A real headless Chromium with one page, driven by its debugging protocol over a pipe.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{Receiver, channel};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::poll;
+use crate::cluster::gate::report_skipped;
+
+/// A generous limit: the machine may be busy with other tests.
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// It reads descriptor 3 and writes 4. No name resolves, so it reaches only this machine.
+const START: &str = "exec chromium --headless=new --remote-debugging-pipe --no-sandbox --no-proxy-server --disable-gpu \
+    --disable-dev-shm-usage --disable-background-networking --disable-component-update --no-first-run \
+    --host-resolver-rules='MAP * ~NOTFOUND , EXCLUDE 127.0.0.1' --user-data-dir=\"$HOME\" 3<&0 4>&1 >/dev/null 2>&1 </dev/null";
+
+#[derive(Debug)]
+pub struct Chromium {
+    child: Child,
+    messages: Receiver<Value>,
+    /// Those that answer no call.
+    pub events: Vec<Value>,
+    calls: u64,
+    session: Value,
+    _profile: TempDir,
+}
+
+impl Chromium {
+    /// `None`: it is not installed, which a line says.
+    pub fn start() -> Option<Self> {
+        if Command::new("chromium").arg("--version").output().is_err() {
+            report_skipped("the tests in a browser: install chromium", true);
+            return None;
+        }
+        let (profile, mut command) = (TempDir::new().unwrap(), Command::new("sh"));
+        command.args(["-c", START]).env("HOME", profile.path());
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let (output, (sender, messages)) = (BufReader::new(child.stdout.take().unwrap()), channel());
+        std::thread::spawn(move || {
+            output
+                .split(0)
+                .map_while(|bytes| serde_json::from_slice(&bytes.ok()?).ok())
+                .try_for_each(|message| sender.send(message))
+        });
+        let mut this =
+            Self { child, messages, events: Vec::new(), calls: 0, session: Value::Null, _profile: profile };
+        let page = this.call("Target.createTarget", json!({"url": "about:blank"}));
+        this.session = this.attach(&page["targetId"]);
+        this.call("Log.enable", json!({}));
+        this.call("Runtime.enable", json!({}));
+        this.resize(390, 844);
+        Some(this)
+    }
+
+    fn attach(&mut self, target: &Value) -> Value {
+        self.call_in(&Value::Null, "Target.attachToTarget", json!({"targetId": target, "flatten": true}))
+            .unwrap()["sessionId"]
+            .take()
+    }
+
+    fn call_in(&mut self, session: &Value, method: &str, parameters: Value) -> Result<Value, Value> {
+        self.calls += 1;
+        let mut call = json!({"id": self.calls, "method": method});
+        call["params"] = parameters;
+        if !session.is_null() {
+            call["sessionId"] = session.clone();
+        }
+        write!(self.child.stdin.as_mut().unwrap(), "{call}\0").unwrap();
+        loop {
+            let mut message =
+                self.messages.recv_timeout(LIMIT).unwrap_or_else(|_| panic!("no answer to {method}"));
+            if message["id"] == self.calls {
+                return message.get_mut("result").map(Value::take).ok_or(message);
+            }
+            self.events.push(message);
+        }
+    }
+
+    #[track_caller]
+    pub fn call(&mut self, method: &str, parameters: Value) -> Value {
+        self.call_in(&self.session.clone(), method, parameters).unwrap()
+    }
+
+    fn evaluate_in(&mut self, session: &Value, script: &str) -> Result<Value, Value> {
+        let parameters = json!({"expression": script, "awaitPromise": true, "returnByValue": true});
+        let mut answer = self.call_in(session, "Runtime.evaluate", parameters)?;
+        if answer.get("exceptionDetails").is_some() {
+            Err(answer)
+        } else {
+            Ok(answer["result"]["value"].take())
+        }
+    }
+
+    /// Also works where the page's own scripts are turned off.
+    #[track_caller]
+    pub fn evaluate(&mut self, script: &str) -> Value {
+        self.evaluate_in(&self.session.clone(), script).unwrap()
+    }
+
+    #[track_caller]
+    pub fn evaluate_in_worker(&mut self, script: &str) -> Value {
+        let targets = self.call("Target.getTargets", json!({}))["targetInfos"].take();
+        let is_ours =
+            |it: &&Value| it["type"] == "service_worker" && it["url"].as_str().unwrap().starts_with("http");
+        let session = self.attach(&targets.as_array().unwrap().iter().find(is_ours).unwrap()["targetId"]);
+        self.evaluate_in(&session, script).unwrap()
+    }
+
+    /// Waits until the script's value is neither null nor false, and returns it.
+    #[track_caller]
+    pub fn wait_for(&mut self, script: &str) -> Value {
+        let (mut value, loaded) =
+            (Ok(Value::Null), format!("document.readyState === 'complete' && ({script})"));
+        let holds = poll(LIMIT, || {
+            value = self.evaluate_in(&self.session.clone(), &loaded);
+            !matches!(value, Err(_) | Ok(Value::Null | Value::Bool(false)))
+        });
+        assert!(holds, "{script}: {value:?}\n{}", self.text());
+        value.unwrap()
+    }
+
+    pub fn text(&mut self) -> String {
+        self.evaluate("document.body.innerText").as_str().unwrap().to_owned()
+    }
+
+    #[track_caller]
+    pub fn see(&mut self, text: &str) {
+        self.wait_for(&format!("document.body.innerText.includes({})", json!(text)));
+    }
+
+    #[track_caller]
+    pub fn open(&mut self, url: &str) {
+        self.evaluate("window.isOld = true");
+        self.call("Page.navigate", json!({"url": url.trim()}));
+        self.wait_for("!window.isOld");
+    }
+
+    pub fn resize(&mut self, width: u32, height: u32) {
+        let size = json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false});
+        self.call("Emulation.setDeviceMetricsOverride", size);
+    }
+
+    /// Clicks on the middle of the first visible control whose name begins with this, once nothing covers it.
+    #[track_caller]
+    pub fn press(&mut self, name: &str) {
+        let point = self.wait_for(&format!(
+            "(() => {{
+                const all = [...document.querySelectorAll('button, summary, a, input')].filter((it) => it.checkVisibility());
+                const control = all.find((it) => (it.ariaLabel ?? it.innerText).trim().startsWith({}));
+                control.scrollIntoView({{block: 'center'}});
+                const box = control.getBoundingClientRect(), [x, y] = [box.x + box.width / 2, box.y + box.height / 2];
+                return control.contains(document.elementFromPoint(x, y)) && [x, y];
+            }})()",
+            json!(name)
+        ));
+        for kind in ["mousePressed", "mouseReleased"] {
+            let event =
+                json!({"type": kind, "x": point[0], "y": point[1], "button": "left", "clickCount": 1});
+            self.call("Input.dispatchMouseEvent", event);
+        }
+    }
+
+    /// Types into the first visible field of this name, or chooses the option that begins with the text.
+    #[track_caller]
+    pub fn fill(&mut self, name: &str, text: &str) {
+        let text = json!(text);
+        self.wait_for(&format!(
+            "(() => {{
+                const field = [...document.getElementsByName('{name}')].find((it) => it.checkVisibility());
+                return field.value = field.options ? [...field.options].find((it) => it.text.startsWith({text})).value : {text};
+            }})()"
+        ));
+    }
+
+    pub fn type_key(&mut self, key: char) {
+        self.call("Input.dispatchKeyEvent", json!({"type": "keyDown", "key": key}));
+    }
+
+    /// What scripts have thrown, and what the content security policy has refused.
+    pub fn complaints(&self) -> Vec<&Value> {
+        let is_complaint = |it: &&Value| {
+            it["method"] == "Runtime.exceptionThrown" || it["params"]["entry"]["source"] == "security"
+        };
+        self.events.iter().filter(is_complaint).collect()
+    }
+}
+
+impl Drop for Chromium {
+    fn drop(&mut self) {
+        // It ends with its pipe.
+        drop(self.child.stdin.take());
+        if !poll(LIMIT, || !matches!(self.child.try_wait(), Ok(None))) {
+            let _ = self.child.kill();
+        }
+    }
+}
