@@ -40,7 +40,7 @@ fn blocks(text: &str) -> Vec<Block> {
 }
 
 /// The README and the pages that continue it. Their commands run in this order.
-const GUIDE: [&str; 14] = [
+const GUIDE: [&str; 15] = [
     "README.md",
     "docs/getting-started.md",
     "docs/events.md",
@@ -55,6 +55,7 @@ const GUIDE: [&str; 14] = [
     "docs/reports.md",
     "docs/team.md",
     "docs/sign-in.md",
+    "docs/app.md",
 ];
 
 fn guide_blocks(kind: &str) -> Vec<String> {
