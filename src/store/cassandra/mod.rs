@@ -6,7 +6,9 @@
 //!
 //! Public functions return boxed futures: a crate that awaited an `async fn` would compile the driver once more.
 
+#[path = "../shared/archive/mod.rs"]
 pub mod archive;
+#[path = "../body.rs"]
 mod body;
 mod budget;
 mod call;

@@ -8,6 +8,7 @@
 
 mod archive;
 mod journals;
+#[path = "../open_stores.rs"]
 mod open_stores;
 mod retry;
 mod seal;

@@ -17,6 +17,7 @@ mod changes;
 mod documents;
 mod events;
 mod expiry;
+#[path = "../../cassandra/archive_tables.rs"]
 mod statements;
 
 use std::collections::BTreeMap;
