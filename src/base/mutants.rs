@@ -111,6 +111,12 @@ mutants! {
     BacklogWithoutBound,
     /// Slow requests are hedged even when everything is slow.
     HedgeWhenAllIsSlow,
+    /// An append that finds its own entry on PostgreSQL does not wait for the standby.
+    SettledWithoutFence,
+    /// A read on PostgreSQL does not wait for the standby.
+    ReadWithoutFence,
+    /// A commit on PostgreSQL counts although the server has warned that it is not replicated.
+    WarningIgnored,
 }
 
 /// Whether this build has them.

@@ -112,7 +112,8 @@ fn understands_or_refuses() {
     check("pd store init", true);
     check("pd store init sqlite:a.db --replication dc1=2,dc2=1", true);
     check("pd store init --replication dc1", false);
-    check("pd store check postgres://a/b", false);
+    check("pd store check postgres://a/b", true);
+    check("pd store check mysql://a/b", false);
     check("pd store copy sqlite:a.db", false);
     check("pd store copy sqlite:a.db next.toml --force --data /x", true);
     check("pd store copy sqlite:a.db elsewhere", false);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use instant_acme::LetsEncrypt;
 use pd_base::config::{
-    Cidr, Error, Reader, Section, StoreUrl, Stores, http_url, mailbox, path, size, stores, url, within,
+    Cidr, Error, Reader, Section, Stores, http_url, mailbox, path, size, stores, url, within,
 };
 use pd_base::encoding;
 use pd_base::time::parse_time_of_day;
@@ -353,9 +353,9 @@ fn backup(section: &mut Section<'_, '_>, stores: &Stores) -> Option<Backup> {
     if section.is_present() && !section.has("dir") {
         section.report_key("dir", "[backup] has no `dir`", "expected the directory for the backups");
     }
-    if section.is_present() && matches!(stores.incidents, StoreUrl::Cassandra(_)) {
+    if section.is_present() && stores.has_cassandra() {
         let hint = "back a cluster up with Cassandra's own snapshots, and remove [backup]";
-        section.report_key("dir", "[backup] is for stores in files", hint);
+        section.report_key("dir", "[backup] is for stores in files or on PostgreSQL", hint);
     }
     let time_zone = time_zone.unwrap_or_else(|| Zone::from(jiff::tz::TimeZone::system()));
     Some(Backup { dir: dir?, at, time_zone, keep })

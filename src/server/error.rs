@@ -34,6 +34,8 @@ pub enum Error {
     #[error("cannot record that a backup was restored: nothing is sent until that works")]
     Restored,
     #[error(transparent)]
+    Halted(pd_store::postgres::Halt),
+    #[error(transparent)]
     Bootstrap(#[from] bootstrap::Error),
     #[error("cannot take mail on {address}: {reason}")]
     ListenForMail { address: SocketAddr, reason: io::Error },
@@ -67,6 +69,7 @@ impl Error {
         match self {
             Self::ListenForMail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
             Self::Oidc(_) | Self::Calls(_) => None,
+            Self::Halted(_) => Some("start it again, unless a supervisor does".to_owned()),
             Self::UnwantedSocket(_) => {
                 Some("give `ListenStream` in the socket's unit the port of `listen`".to_owned())
             }

@@ -52,7 +52,7 @@ use crate::startup::{local_tokens, startup_secrets};
 use crate::status::load::Load;
 use crate::status::local_monitor_host;
 use crate::stores::append_timings::AppendTimings;
-use crate::stores::disk_space;
+use crate::stores::{clusters, disk_space};
 use crate::systemd::sockets::Sockets;
 use crate::systemd::watchdog::Loops;
 use crate::systemd::{self, NotifyState};
@@ -132,8 +132,15 @@ pub(super) async fn serve(
     terminal::print_line(&first.map_or_else(hint, |founded| founded.hint()));
     let address = options.config.public_url.as_ref().unwrap_or(&url).as_str().trim_end_matches('/');
     terminal::print_line(&format!("in a browser: {address}/app/, where `pd open` signs you in"));
-    while signals.next().await == SignalAction::Reload {
-        reloader.reload(&server);
+    loop {
+        tokio::select! {
+            signal = signals.next() => match signal {
+                SignalAction::Reload => reloader.reload(&server),
+                SignalAction::Shutdown => break,
+            },
+            // There is nothing to drain: it can store nothing.
+            halt = clusters::replaced(server.stores.kind.clusters()) => return Err(Error::Halted(halt)),
+        }
     }
     systemd::notify(NotifyState::Stopping);
     tracing::info!("draining; a second signal ends at once");
@@ -349,6 +356,7 @@ impl Server {
             commands: self.commands.clone(),
             contexts: options.contexts.clone(),
             url: self.url.clone(),
+            begins_in_newest_format: options.config.store.are_on_postgres(),
             epoch: self.epoch.clone(),
             problem: self.problem.clone(),
         };

@@ -4,6 +4,9 @@
 //! It does not know what the entries of a journal mean.
 
 pub mod archive;
+mod body;
 pub mod cassandra;
 pub mod journal;
+pub mod postgres;
+pub mod shared;
 pub mod sqlite;

@@ -175,6 +175,12 @@ pub struct Store {
     /// Empty if it is not a cluster.
     #[serde(default)]
     pub nodes: Vec<StoreNode>,
+    /// The host of PostgreSQL that is in use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub primary: Option<String>,
+    /// Why what it accepts is less safe than was declared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub risk: Option<String>,
 }
 
 /// A node of a store's cluster.

@@ -16,6 +16,7 @@ mod journal;
 mod limits;
 mod moving_in;
 mod offline;
+mod postgres;
 mod production;
 mod purge;
 mod released;

@@ -100,8 +100,14 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
 
 /// Bugs found by unit tests instead: those below the trait for journals, which the simulation replaces, those that need
 /// more events than it sends, and those that hardly ever have an effect in it.
-const FOUND_BY_UNIT_TESTS: &[Mutant] =
-    &[Mutant::NoSealOnTruncation, Mutant::BacklogWithoutBound, Mutant::HedgeWhenAllIsSlow];
+const FOUND_BY_UNIT_TESTS: &[Mutant] = &[
+    Mutant::NoSealOnTruncation,
+    Mutant::BacklogWithoutBound,
+    Mutant::HedgeWhenAllIsSlow,
+    Mutant::SettledWithoutFence,
+    Mutant::ReadWithoutFence,
+    Mutant::WarningIgnored,
+];
 
 #[test]
 fn deliberate_bugs_are_found() {

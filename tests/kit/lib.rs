@@ -1,4 +1,4 @@
-//! What tests and benchmarks share: the real program on a rig, doubles of other programs, Cassandra nodes, the
+//! What tests and benchmarks share: the real program on a rig, doubles of other programs, Cassandra nodes, PostgreSQL, the
 //! simulation, and stores in memory.
 //!
 //! No part of it is in the program. Its own tests are in `tests/it`, since they need the program.
@@ -10,6 +10,7 @@ pub mod cluster;
 pub mod datacenter;
 pub mod doubles;
 pub mod memory;
+pub mod postgres;
 pub mod rig;
 pub mod simulation;
 

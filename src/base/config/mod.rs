@@ -3,6 +3,7 @@
 //! An unknown key or a bad value is an error that says where it is and what would be right; nothing is guessed.
 
 mod paths;
+mod postgres;
 mod problem;
 mod section;
 mod store;
@@ -10,9 +11,10 @@ mod suggest;
 mod value;
 
 pub use paths::BaseDirs;
+pub use postgres::{Postgres, PostgresUrl, Replication, SslMode};
 pub use problem::{Error, Problem};
 pub use section::{Reader, Section};
-pub use store::{Cassandra, CassandraUrl, CommitlogSync, StoreUrl, Stores, stores};
+pub use store::{Cassandra, CassandraUrl, CommitlogSync, StoreUrl, Stores, TlsFiles, stores};
 pub use suggest::{distance, nearest};
 pub use value::{
     Cidr, Relay, Security, address_literal, duration, exact_duration, helo, http_url, mailbox, non_empty,

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use super::postgres::{Postgres, PostgresUrl, postgres};
 use super::section::Section;
 use super::value::{non_empty, path};
 
@@ -17,8 +18,9 @@ pub struct Stores {
     pub notify: StoreUrl,
     /// Closed incidents and event bodies.
     pub archive: StoreUrl,
-    /// How to connect to every store that is a cluster.
+    /// How to connect to every store of this kind.
     pub cassandra: Cassandra,
+    pub postgres: Postgres,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -27,6 +29,8 @@ pub enum StoreUrl {
     Sqlite(PathBuf),
     /// A keyspace of a Cassandra cluster.
     Cassandra(CassandraUrl),
+    /// A schema of a PostgreSQL database.
+    Postgres(PostgresUrl),
 }
 
 /// A keyspace of a cluster: `cassandra://host[:port],host,…/keyspace?dc=dc1`. Without credentials, because it is
@@ -45,13 +49,19 @@ pub struct CassandraUrl {
 pub struct Cassandra {
     /// `username` and `password_file`. White space at the ends of the password is ignored.
     pub login: Option<(String, PathBuf)>,
-    /// `ca`, a PEM file with the trusted authority. It enables TLS, and the nodes' certificates must name their
-    /// addresses.
-    pub ca: Option<PathBuf>,
-    /// `cert` and `key`, PEM files: the client's certificate.
-    pub identity: Option<(PathBuf, PathBuf)>,
+    /// `ca` enables TLS, and the nodes' certificates must name their addresses.
+    pub tls: TlsFiles,
     /// `commitlog_sync`: what the nodes must do before they confirm a write.
     pub commitlog_sync: CommitlogSync,
+}
+
+/// The PEM files of connections to a database.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct TlsFiles {
+    /// `ca`: the trusted authority.
+    pub ca: Option<PathBuf>,
+    /// `cert` and `key`: the client's certificate.
+    pub identity: Option<(PathBuf, PathBuf)>,
 }
 
 /// Which `commitlog_sync` the nodes may have.
@@ -73,31 +83,57 @@ pub fn stores(section: &mut Section<'_, '_>) -> Stores {
     let mut of = |key| section.text(key, str::parse).unwrap_or_else(|| default.clone());
     let (incidents, notify, archive) = (of("incidents"), of("notify"), of("archive"));
     let cassandra = cassandra(&mut section.section("cassandra"));
+    let postgres = postgres(&mut section.section("postgres"));
     section.finish();
-    Stores { doors, incidents, notify, archive, cassandra }
+    Stores { doors, incidents, notify, archive, cassandra, postgres }
+}
+
+pub(super) fn tls_files(section: &mut Section<'_, '_>) -> TlsFiles {
+    let ca = section.text("ca", path);
+    let (cert, key) = (section.text("cert", path), section.text("key", path));
+    section.require_both("cert", "key");
+    TlsFiles { ca, identity: cert.zip(key) }
 }
 
 fn cassandra(section: &mut Section<'_, '_>) -> Cassandra {
     let username = section.text("username", non_empty);
     let password = section.text("password_file", path);
-    let ca = section.text("ca", path);
-    let (cert, key) = (section.text("cert", path), section.text("key", path));
+    let tls = tls_files(section);
     let commitlog_sync = section.text("commitlog_sync", str::parse).unwrap_or_default();
     section.finish();
     section.require_both("username", "password_file");
-    section.require_both("cert", "key");
     if section.has("cert") && !section.has("ca") {
         let hint = "expected `ca`, the PEM file of the authority that signed the nodes' certificates";
         section.report_key("cert", "`cert` needs `ca`", hint);
     }
-    Cassandra { login: username.zip(password), ca, identity: cert.zip(key), commitlog_sync }
+    Cassandra { login: username.zip(password), tls, commitlog_sync }
 }
 
 impl Stores {
     /// The stores of a configuration that names only the default.
-    pub fn from_default(default: StoreUrl, cassandra: Cassandra) -> Self {
+    pub fn from_default(default: StoreUrl) -> Self {
         let (doors, incidents, notify) = (default.sibling("doors"), default.clone(), default.clone());
-        Self { doors, incidents, notify, archive: default, cassandra }
+        Self {
+            doors,
+            incidents,
+            notify,
+            archive: default,
+            cassandra: Cassandra::default(),
+            postgres: Postgres::default(),
+        }
+    }
+
+    /// Whether several processes may use them.
+    pub fn are_shared(&self) -> bool {
+        self.all().iter().any(|(_, url)| !matches!(url, StoreUrl::Sqlite(_)))
+    }
+
+    pub fn has_cassandra(&self) -> bool {
+        self.all().iter().any(|(_, url)| matches!(url, StoreUrl::Cassandra(_)))
+    }
+
+    pub fn are_on_postgres(&self) -> bool {
+        self.all().iter().all(|(_, url)| matches!(url, StoreUrl::Postgres(_)))
     }
 
     /// The journals' stores, each with the name of its part.
@@ -114,14 +150,14 @@ impl Stores {
 
 impl StoreUrl {
     /// The store of a part, next to this one: a file of its own, so that intake does not wait for what the stages
-    /// write. A cluster holds all parts.
+    /// write. A shared store holds all parts.
     fn sibling(&self, part: &str) -> Self {
         match self {
             Self::Sqlite(path) => {
                 let stem = path.file_stem().unwrap_or_default().to_string_lossy();
                 Self::Sqlite(path.with_file_name(format!("{stem}-{part}.db")))
             }
-            Self::Cassandra(url) => Self::Cassandra(url.clone()),
+            Self::Cassandra(_) | Self::Postgres(_) => self.clone(),
         }
     }
 }
@@ -133,10 +169,13 @@ impl FromStr for StoreUrl {
         if let Some(path) = text.strip_prefix("sqlite:").filter(|path| !path.is_empty()) {
             return Ok(Self::Sqlite(PathBuf::from(path)));
         }
+        if let Some(rest) = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://")) {
+            return PostgresUrl::parse(rest).map(Self::Postgres);
+        }
         match text.strip_prefix("cassandra://") {
             Some(rest) => cassandra_url(rest).map(Self::Cassandra),
-            None => Err("expected \"sqlite:PATH\", where a relative path starts at the data directory, or \
-                         \"cassandra://HOST,HOST/KEYSPACE?dc=DATACENTER\""
+            None => Err("expected \"sqlite:PATH\", where a relative path starts at the data directory, \
+                         \"postgres://USER@HOST,HOST/DATABASE\" or \"cassandra://HOST,HOST/KEYSPACE?dc=DATACENTER\""
                 .to_owned()),
         }
     }
@@ -153,11 +192,8 @@ fn cassandra_url(rest: &str) -> Result<CassandraUrl, String> {
     }
     let (hosts, path) = rest.split_once('/').ok_or(EXPECTED)?;
     let (keyspace, query) = path.split_once('?').map_or((path, None), |(path, query)| (path, Some(query)));
-    let hosts = hosts.split(',').map(host).collect::<Option<Vec<_>>>().ok_or(EXPECTED)?;
-    let valid = keyspace.starts_with(|c: char| c.is_ascii_lowercase())
-        && keyspace.len() <= 48
-        && keyspace.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
-    if !valid {
+    let hosts = parse_hosts(hosts, CQL_PORT).ok_or(EXPECTED)?;
+    if !is_identifier(keyspace) {
         return Err(
             "expected a keyspace after the slash: 1 to 48 of a-z, 0-9 and `_`, a letter first".to_owned()
         );
@@ -175,7 +211,27 @@ fn is_datacenter(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
 }
 
-fn host(text: &str) -> Option<(String, u16)> {
+/// Whether a name needs no quotes in a statement.
+pub(super) fn is_identifier(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_lowercase())
+        && name.len() <= 48
+        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
+}
+
+pub(super) fn parse_hosts(list: &str, default_port: u16) -> Option<Vec<(String, u16)>> {
+    list.split(',').map(|text| host(text, default_port)).collect()
+}
+
+/// The reverse of [`parse_hosts`].
+pub(super) fn format_hosts(hosts: &[(String, u16)], default_port: u16) -> String {
+    let format_host = |(host, port): &(String, u16)| {
+        let host = if host.contains(':') { format!("[{host}]") } else { host.clone() };
+        if *port == default_port { host } else { format!("{host}:{port}") }
+    };
+    hosts.iter().map(format_host).collect::<Vec<_>>().join(",")
+}
+
+fn host(text: &str, default_port: u16) -> Option<(String, u16)> {
     let (name, port) = match text.strip_prefix('[') {
         Some(rest) => {
             let (address, port) = rest.split_once(']')?;
@@ -188,7 +244,7 @@ fn host(text: &str) -> Option<(String, u16)> {
     if name.is_empty() || !name.chars().all(valid) {
         return None;
     }
-    let port = port.map_or(Some(CQL_PORT), |port| port.parse().ok().filter(|port| *port > 0))?;
+    let port = port.map_or(Some(default_port), |port| port.parse().ok().filter(|port| *port > 0))?;
     Some((name.to_owned(), port))
 }
 
@@ -197,22 +253,14 @@ impl fmt::Display for StoreUrl {
         match self {
             Self::Sqlite(path) => write!(f, "sqlite:{}", path.display()),
             Self::Cassandra(url) => url.fmt(f),
+            Self::Postgres(url) => url.fmt(f),
         }
     }
 }
 
 impl fmt::Display for CassandraUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("cassandra://")?;
-        for (n, (host, port)) in self.hosts.iter().enumerate() {
-            let comma = if n > 0 { "," } else { "" };
-            let host = if host.contains(':') { format!("[{host}]") } else { host.clone() };
-            write!(f, "{comma}{host}")?;
-            if *port != CQL_PORT {
-                write!(f, ":{port}")?;
-            }
-        }
-        write!(f, "/{}", self.keyspace)?;
+        write!(f, "cassandra://{}/{}", format_hosts(&self.hosts, CQL_PORT), self.keyspace)?;
         self.datacenter.as_ref().map_or(Ok(()), |name| write!(f, "?dc={name}"))
     }
 }
@@ -244,12 +292,21 @@ mod tests {
             ("cassandra://a,b:9043,10.0.0.1/pd?dc=dc1", None),
             ("cassandra://[::1],[::2]:9043/pd_2?dc=eu-west", None),
             ("cassandra://a:9042/pd", Some("cassandra://a/pd")),
+            ("postgres://pd@a,[::1]:6432/ops?schema=pager&sslmode=disable", None),
+            ("postgresql://a:5432/Ops-1?schema=pd", Some("postgres://pd@a/Ops-1")),
+            ("postgres://b.c@a/pd?sslmode=require", Some("postgres://b.c@a/pd?sslmode=verify-full")),
         ] {
             assert_eq!(text.parse::<StoreUrl>().unwrap().to_string(), printed.unwrap_or(text));
         }
         for (text, hint) in [
             ("sqlite:", "sqlite:PATH"),
-            ("postgres://a/pd", "cassandra://HOST"),
+            ("mysql://a/pd", "cassandra://HOST"),
+            ("postgres://pd:secret@a/pd", "password_file"),
+            ("postgres://a/pd?password=secret", "password_file"),
+            ("postgres://a/pd?sslrootcert=ca.pem", "`ca`"),
+            ("postgres://a/pd?sslmode=prefer", "verify-full"),
+            ("postgres://a/pd?schema=a;b", "schema"),
+            ("postgres://a", "DATABASE"),
             ("cassandra://pd:secret@a/pd", "password_file"),
             ("cassandra://a", "KEYSPACE"),
             ("cassandra://a,/pd", "HOST"),

@@ -18,7 +18,8 @@ Examples:
 /// Diagnose and resume a stopped stage
 ///
 /// A stage stops when a journal differs from what the stage has read of it, as after restoring an older backup of one
-/// store. Resuming it may process some events twice or not at all; without --apply, nothing is changed.
+/// store. On PostgreSQL, all servers stop when a failover has lost entries; they may run during this command, and start
+/// again after it. Resuming may process some events twice or not at all; without --apply, nothing is changed.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {

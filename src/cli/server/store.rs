@@ -41,11 +41,15 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-/// The store at `url`, or else the configured ones. How to reach clusters comes from the configuration either way.
+/// The store at `url`, or else the configured ones. How to reach databases comes from the configuration either way.
 fn stores(place: &InstallationArgs, url: Option<StoreUrl>) -> anyhow::Result<Stores> {
     let configured = place.load_config()?.store;
     Ok(match url {
-        Some(url) => Stores::from_default(url, configured.cassandra),
+        Some(url) => Stores {
+            cassandra: configured.cassandra,
+            postgres: configured.postgres,
+            ..Stores::from_default(url)
+        },
         None => configured,
     })
 }

@@ -94,7 +94,8 @@ impl KeyFile {
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let key = |text: &str| STANDARD_NO_PAD.decode(text).ok()?.try_into().ok();
+        // `openssl rand -base64 32` pads it.
+        let key = |text: &str| STANDARD_NO_PAD.decode(text.trim_end_matches('=')).ok()?.try_into().ok();
         let mut lines = text.trim().lines().map(str::trim);
         let current = key(lines.next()?)?;
         let mut file = Self { current, next: None, old: Vec::new(), fingerprints: None };

@@ -126,6 +126,11 @@ impl SelfMonitor {
         let mut blind = OutageDetector::new(after, self.ids.random());
         loop {
             let seen = self.host.health();
+            if let Some(loss) = &seen.lost {
+                // It does not pass, so there is nothing to wait for, and nothing more to tell.
+                let alert = outage_detector::loss_alert(&self.settings.node, loss, self.clock.now());
+                return self.send_outage_alert(&alert).await;
+            }
             if let Some(lasted) = blind.update(self.clock.monotonic(), seen.failing.is_some()) {
                 let reason = seen.failing.as_deref().unwrap_or_default();
                 self.send_outage_alert(&outage_detector::outage_alert(

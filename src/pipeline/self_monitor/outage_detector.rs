@@ -64,6 +64,25 @@ pub(crate) fn outage_alert(node: &str, reason: &str, lasted: Duration, at: Times
     OutageAlert { subject: format!("pd is blind on {node}"), text, node: node.to_owned(), at }
 }
 
+pub(crate) fn loss_alert(node: &str, loss: &str, at: Timestamp) -> OutageAlert {
+    let text = format!(
+        "pd has stopped on {node}: {loss}.\n\
+         \n\
+         Until then nobody is paged, and senders get an error. What pd had accepted just before the database's failover \
+         or restore may be gone.\n\
+         \n\
+         If a server with the missing data still exists, make that the primary first.\n\
+         \n\
+         Each process sends this message once, outside of all incidents, to the contact in its configuration.\n"
+    );
+    OutageAlert {
+        subject: format!("pd has stopped on {node}: its database has lost entries"),
+        text,
+        node: node.to_owned(),
+        at,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -59,7 +59,11 @@ pub struct HealthSample {
     pub disabled_subscribers: Vec<String>,
     /// Why nothing can be stored at present; `None`: it can, as far as is known.
     pub failing: Option<String>,
+    /// How it is known that the store has lost entries, and what to do.
+    pub lost: Option<String>,
     pub store: StoreHealth,
+    /// For each store with a declared replication: why what it accepts is less safe than that.
+    pub store_risks: Vec<Option<String>>,
     pub outlook: Outlook,
 }
 
@@ -222,6 +226,10 @@ impl ProblemTracker {
                 "pd/store-margin".into(),
                 condition((margin <= bounds.margin).then_some(summary), true),
             ));
+        }
+        if !seen.store_risks.is_empty() {
+            let risk = seen.store_risks.iter().flatten().next().cloned();
+            readings.push(("pd/store-replication".into(), condition(risk, true)));
         }
         let node = &self.node;
         if let Some(skew) = seen.store.skew.max(seen.outlook.clock_error) {

@@ -7,11 +7,10 @@ use pd_base::clock::Offset;
 use pd_domain::channel::Channel;
 use pd_pipeline::drill::Guard;
 use pd_pipeline::drill::plan::InjectedFault;
-use pd_store::cassandra::Store;
+use pd_store::shared::Database;
 use tokio::sync::watch;
 
 use crate::stores::append_timings::InjectedLatency;
-use crate::stores::clusters::Cluster;
 
 /// Switches that the components of the process read; in the initial state there is no fault.
 #[derive(Clone, Debug)]
@@ -41,9 +40,7 @@ impl FaultInjector {
     }
 
     /// Injects a fault until the guard is dropped.
-    pub(crate) fn inject(&self, effect: &InjectedFault, clusters: &[Cluster]) -> Guard {
-        let stores: Vec<_> =
-            clusters.iter().filter_map(|cluster| cluster.store.borrow().store().ok()).collect();
+    pub(crate) fn inject(&self, effect: &InjectedFault, stores: Vec<Database>) -> Guard {
         let fault =
             ActiveFault { effect: effect.clone(), faults: self.clone(), offset: self.clock.get(), stores };
         fault.apply(true);
@@ -56,7 +53,7 @@ struct ActiveFault {
     faults: FaultInjector,
     /// The clock's offset before the fault, in milliseconds.
     offset: i64,
-    stores: Vec<Arc<Store>>,
+    stores: Vec<Database>,
 }
 
 impl ActiveFault {
@@ -64,7 +61,7 @@ impl ActiveFault {
         let faults = &self.faults;
         match &self.effect {
             InjectedFault::Datacenter(name) => {
-                for store in &self.stores {
+                for store in self.stores.iter().filter_map(Database::cassandra) {
                     store.isolate_datacenter(on.then_some(name));
                 }
             }
@@ -76,7 +73,7 @@ impl ActiveFault {
             InjectedFault::DuplicateInput => _ = faults.duplicate_events.send_replace(on),
             InjectedFault::Clock(by) => {
                 faults.clock.set(if on { self.offset.saturating_add(*by) } else { self.offset });
-                for store in self.stores.iter().map(Arc::clone) {
+                for store in self.stores.iter().filter_map(Database::cassandra).map(Arc::clone) {
                     // Otherwise the known difference of the clocks would be half a minute old.
                     tokio::spawn(async move { store.refresh_report().await });
                 }
@@ -123,7 +120,7 @@ mod tests {
             (InjectedFault::Clock(-2000), (false, None, false, -1300, Duration::ZERO)),
             (InjectedFault::SlowStore(by), (false, None, false, 700, by)),
         ] {
-            let guard = faults.inject(&effect, &[]);
+            let guard = faults.inject(&effect, Vec::new());
             assert_eq!(seen(), made);
             assert_eq!(faults.active.borrow().as_ref(), Some(&effect));
             drop(guard);

@@ -24,14 +24,13 @@ use pd_pipeline::drill::rules::SystemHealth;
 use pd_pipeline::drill::{CanaryStatus, DrillHost, Guard};
 use pd_pipeline::ingest::{CommandIntake, EventIntake};
 use pd_pipeline::keyring::Keyring;
+use pd_store::shared::Database;
 use pd_wire::status::ProcessReport;
 use tokio::sync::watch;
 
 use super::fault_injection::FaultInjector;
 use crate::status::StatusSources;
 use crate::status::internal_service::{self, Trigger};
-use crate::stores::StoreKind;
-use crate::stores::clusters::Cluster;
 
 /// Name of the service, the policy and the user that canaries are for.
 const NAME: &str = "pd drill";
@@ -58,13 +57,6 @@ pub(crate) struct LocalDrillHost {
 impl LocalDrillHost {
     fn state(&self) -> Arc<State> {
         Arc::clone(&self.sources.incidents.state.borrow())
-    }
-
-    fn clusters(&self) -> &[Cluster] {
-        match &self.sources.kind {
-            StoreKind::Files(_) => &[],
-            StoreKind::Clusters(clusters) => clusters,
-        }
     }
 
     async fn submit(&self, ask: Operation) -> Result<CommandOutput, String> {
@@ -241,10 +233,15 @@ impl DrillHost for LocalDrillHost {
         let failing = match (state.account.is_none(), self.sources.load.appends.failing()) {
             (true, _) => Some("its state is still being loaded".to_owned()),
             (_, Some((store, _))) => Some(format!("the store of {store} takes no appends")),
-            _ => process.health.why_not.first().cloned(),
+            _ => process
+                .health
+                .why_not
+                .first()
+                .cloned()
+                .or_else(|| process.stores.iter().find_map(|store| store.risk.clone())),
         };
         let mut facts = SystemHealth {
-            cluster: !self.clusters().is_empty(),
+            cluster: self.sources.stores.has_cassandra(),
             healthy_peers: healthy_peers(&self.peers.borrow(), &self.sources.process, now),
             backlog_age: Duration::from_secs_f64(undone.max(0.0)),
             failing,
@@ -252,8 +249,8 @@ impl DrillHost for LocalDrillHost {
             other_drill: running_drill(&state, now),
             ..SystemHealth::default()
         };
-        let stores: Vec<_> =
-            self.clusters().iter().filter_map(|cluster| cluster.store.borrow().store().ok()).collect();
+        let databases = self.sources.kind.databases();
+        let stores: Vec<_> = databases.iter().filter_map(Database::cassandra).collect();
         let reports: Vec<_> = stores.iter().map(|store| store.report()).collect();
         facts.margin = reports.iter().map(|report| report.margin()).min().flatten();
         let mut left: BTreeMap<String, Option<i64>> = BTreeMap::new();
@@ -320,7 +317,7 @@ impl DrillHost for LocalDrillHost {
     }
 
     fn inject(&self, effect: &InjectedFault) -> Guard {
-        self.faults.inject(effect, self.clusters())
+        self.faults.inject(effect, self.sources.kind.databases())
     }
 
     fn wait_for_change(&self, limit: Duration) -> BoxFuture<'_, ()> {

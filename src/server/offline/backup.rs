@@ -12,11 +12,11 @@ use pd_base::disk;
 
 use super::manifest::{self, BackupFile, Manifest};
 use super::stores::{self, StoresByRole};
-use super::{Error, Installation, Summary, files, progress, recover, verify};
+use super::{Error, Installation, Summary, files, postgres, progress, recover, verify};
 
 /// Attempts to open the stores so that their cursors match. More do not help: then the installation itself needs `pd
 /// recover`.
-const OPEN_ATTEMPTS_MAX: u32 = 20;
+pub(super) const OPEN_ATTEMPTS_MAX: u32 = 20;
 
 /// Copies all stores and the key file into the new directory `to`, as of one moment. The server may run meanwhile.
 ///
@@ -27,7 +27,7 @@ pub fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
         return Err(Error::Exists(to.to_owned()));
     }
     files::create_dir(to)?;
-    let made = copy_all(of, to);
+    let made = if of.config.store.are_on_postgres() { postgres::backup(of, to) } else { copy_all(of, to) };
     if made.is_err() {
         // A partial backup is useless. If it cannot be removed, the first error is still the one to report.
         drop(std::fs::remove_dir_all(to));
@@ -49,7 +49,7 @@ pub(crate) fn checked_backup(of: &Installation, to: &Path) -> Result<Manifest, E
     verify::verify(to).inspect_err(|_| drop(std::fs::remove_dir_all(to)))
 }
 
-fn copy_all(of: &Installation, to: &Path) -> Result<Summary, Error> {
+pub(super) fn copy_all(of: &Installation, to: &Path) -> Result<Summary, Error> {
     let mut parts = Vec::new();
     let mut looks = stores::open_read_only(of)?;
     for _ in 1..OPEN_ATTEMPTS_MAX {

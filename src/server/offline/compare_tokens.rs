@@ -8,6 +8,7 @@ use std::sync::Arc;
 use pd_domain::token::Token;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
+use pd_store::journal::JournalStore;
 use pd_store::sqlite::journal::ReadOnlyStore;
 
 use super::manifest::Manifest;
@@ -35,16 +36,20 @@ pub fn compare_tokens(of: &Installation, from: &Path) -> Result<TokenChanges, Er
         let reason = "none of its files holds `incidents`".to_owned();
         return Err(Error::NotABackup { path: from.to_owned(), reason });
     };
-    let then = read_tokens(&from.join(&part.name))?;
-    let place =
-        stores::journal_files(of)?.into_iter().find(|(_, roles)| roles.iter().any(|it| it == "incidents"));
+    let then = read_tokens(&ReadOnlyStore::open(&from.join(&part.name))?)?;
     // Unreadable data are no error here: they are a reason to restore.
-    let now = place.filter(|(path, _)| path.is_file()).and_then(|(path, _)| read_tokens(&path).ok());
+    let now = if of.config.store.are_shared() {
+        stores::open_for_reading(of).and_then(|journals| read_tokens(&*journals.incidents)).ok()
+    } else {
+        let path = crate::journal_path(&of.config.store.incidents, &of.data)?;
+        path.is_file().then(|| read_tokens(&ReadOnlyStore::open(&path).ok()?).ok()).flatten()
+    };
     let without = |these: &[Arc<Token>], those: &[Arc<Token>]| {
         let known: BTreeSet<&str> = those.iter().map(|token| &*token.sha256).collect();
         these.iter().filter(|token| !known.contains(&*token.sha256)).cloned().collect()
     };
-    Ok(match now {
+    // An installation without any token is an empty one.
+    Ok(match now.filter(|now| !now.is_empty() || !of.config.store.are_shared()) {
         Some(now) => {
             TokenChanges { restored: without(&then, &now), removed: without(&now, &then), compared: true }
         }
@@ -52,9 +57,8 @@ pub fn compare_tokens(of: &Installation, from: &Path) -> Result<TokenChanges, Er
     })
 }
 
-fn read_tokens(path: &Path) -> Result<Vec<Arc<Token>>, Error> {
-    let look = ReadOnlyStore::open(path)?;
-    let replica = block_on(async { Ok(Incidents::load(&look).await?) })?;
+fn read_tokens(journal: &dyn JournalStore) -> Result<Vec<Arc<Token>>, Error> {
+    let replica = block_on(async { Ok(Incidents::load(journal).await?) })?;
     Ok(replica.state.tokens.values().cloned().collect())
 }
 

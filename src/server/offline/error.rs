@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use pd_pipeline::stage;
-use pd_store::{cassandra, journal};
+use pd_store::{cassandra, journal, postgres, shared};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -53,6 +53,10 @@ pub enum Error {
     Unusable { store: String, refused: journal::StoreUnusable },
     #[error("{0} already holds an installation or a part of one; nothing was copied")]
     NotEmpty(String),
+    #[error("{0} already holds data")]
+    HoldsData(String),
+    #[error("the existing data cannot be backed up, so they are not replaced: {0}")]
+    NotSetAside(Box<Error>),
     /// The destination of a copy holds something that the source does not.
     #[error("{store} does not match the source: {what}: {reason}")]
     ContentDiffers { store: String, what: String, reason: String },
@@ -63,19 +67,29 @@ pub enum Error {
     #[error("{store}: these processes ran within the last minute: {}", nodes.join(", "))]
     ProcessesRunning { store: String, nodes: Vec<String> },
     #[error(transparent)]
-    Cluster(#[from] cassandra::OpenError),
+    Cluster(#[from] shared::OpenError),
     #[error("{store}: {reason}")]
     Init { store: String, reason: cassandra::InitError },
     #[error("cannot open the archive {}: {reason}", path.display())]
     Archive { path: PathBuf, reason: pd_store::sqlite::archive::OpenError },
-    #[error(transparent)]
-    ArchiveOnCluster(#[from] pd_store::cassandra::archive::ArchiveError),
     /// The key file cannot be used, or this is not the next step of its rotation.
     #[error(transparent)]
     Key(#[from] pd_pipeline::keyring::Error),
     /// The caller cannot write the results.
     #[error(transparent)]
     Output(#[from] io::Error),
+}
+
+impl From<cassandra::OpenError> for Error {
+    fn from(error: cassandra::OpenError) -> Self {
+        Self::Cluster(error.into())
+    }
+}
+
+impl From<postgres::OpenError> for Error {
+    fn from(error: postgres::OpenError) -> Self {
+        Self::Cluster(error.into())
+    }
 }
 
 impl Error {
@@ -104,7 +118,15 @@ impl Error {
             Self::ContentDiffers { .. } => {
                 "the source was used after the copy started, or the copy is of another installation: give an empty store"
             }
-            Self::ProcessesRunning { .. } => "stop these processes and wait a minute, or use `--force`",
+            Self::ProcessesRunning { .. } => {
+                "stop these processes and wait a minute; `pd store copy --force` does not wait"
+            }
+            Self::HoldsData(_) => {
+                "`pd restore --replace` backs them up into the data directory, and then replaces them"
+            }
+            Self::NotSetAside(_) => {
+                "restore into an empty schema instead: `?schema=NAME` in [store], then `pd store init`"
+            }
             Self::File { .. }
             | Self::TokenRefused(_)
             | Self::Stream(_)
@@ -113,7 +135,6 @@ impl Error {
             | Self::Cluster(_)
             | Self::Init { .. }
             | Self::Archive { .. }
-            | Self::ArchiveOnCluster(_)
             | Self::Open(_)
             | Self::NotAFile(_)
             | Self::Copy(_)

@@ -1,7 +1,11 @@
-//! Creates the keyspaces of an installation.
+//! Creates the keyspaces or schemas of an installation.
 
+use std::sync::Arc;
+
+use pd_base::clock::SystemClock;
 use pd_base::config::{StoreUrl, Stores};
 use pd_store::cassandra::{self, Access, Replication, default_replication};
+use pd_store::postgres;
 use serde::Serialize;
 
 use super::Error;
@@ -15,7 +19,7 @@ pub struct InitResult {
     pub keyspace: bool,
     /// Tables created; empty if all existed, and for a file.
     pub tables: Vec<String>,
-    /// Replicas per datacenter; `None` for a file, which the server creates.
+    /// Replicas per datacenter; `None` for a file, which the server creates, and on PostgreSQL.
     pub replication: Option<String>,
 }
 
@@ -35,9 +39,18 @@ pub fn init<'a>(
             if done.iter().any(|done| done.store == store) {
                 continue;
             }
-            let StoreUrl::Cassandra(of) = url else {
-                done.push(InitResult { store, keyspace: false, tables: Vec::new(), replication: None });
-                continue;
+            let of = match url {
+                StoreUrl::Cassandra(of) => of,
+                StoreUrl::Sqlite(_) => {
+                    done.push(InitResult { store, keyspace: false, tables: Vec::new(), replication: None });
+                    continue;
+                }
+                StoreUrl::Postgres(url) => {
+                    let access = postgres::Access { url: url.clone(), settings: stores.postgres.clone() };
+                    let tables = postgres::init(access, Arc::new(SystemClock::new())).await?;
+                    done.push(InitResult { store, keyspace: false, tables, replication: None });
+                    continue;
+                }
             };
             let access = Access { url: of.clone(), cassandra: stores.cassandra.clone() };
             let session = cassandra::connect(&access).await?;

@@ -1,14 +1,10 @@
 //! Reads journals for `pd journal`.
 
 use std::io;
-use std::sync::Arc;
 
 use pd_pipeline::door;
 use pd_pipeline::stage::Body;
-use pd_store::journal::{
-    DoorJournal, Entry, Extent, JournalName, JournalStore as _, ReadResult, Seq, StoreRole,
-};
-use pd_store::sqlite::journal::ReadOnlyStore;
+use pd_store::journal::{DoorJournal, Entry, Extent, JournalName, ReadResult, Seq, StoreRole};
 use serde_json::{Map, Value, json};
 
 use super::stores::{self, StoresByRole};
@@ -24,12 +20,12 @@ type EntryCallback<'a> = &'a mut dyn FnMut(Value) -> io::Result<()>;
 /// # Errors
 /// The journal cannot be read, or `each` failed.
 pub fn journal(of: &Installation, query: &JournalQuery, each: EntryCallback<'_>) -> Result<(), Error> {
-    let looks = stores::open_read_only(of)?;
+    let journals = stores::open_for_reading(of)?;
     match &query.journal {
-        None => list(&looks)?.into_iter().take(limit(query)).try_for_each(each).map_err(Error::Output),
+        None => list(&journals)?.into_iter().take(limit(query)).try_for_each(each).map_err(Error::Output),
         Some(name) => {
             let log: JournalName = name.parse().map_err(|_| Error::NoJournal(name.clone()))?;
-            entries(&StoresByRole::new(&looks), &log, query, each)
+            entries(&journals, &log, query, each)
         }
     }
 }
@@ -39,10 +35,10 @@ fn limit(query: &JournalQuery) -> usize {
 }
 
 /// One object per journal.
-fn list(looks: &[(Arc<ReadOnlyStore>, Vec<String>)]) -> Result<Vec<Value>, Error> {
+fn list(journals: &StoresByRole) -> Result<Vec<Value>, Error> {
     stores::block_on(async {
         let mut lines = Vec::new();
-        for (look, _) in looks {
+        for look in journals.distinct() {
             for log in look.journals().await? {
                 let Extent { first, next, bytes, closed } = look.extent(&log).await?;
                 let snapshots: Vec<_> = look

@@ -14,7 +14,9 @@ mod init;
 mod journal;
 mod key;
 mod manifest;
+mod open_stores;
 mod owner;
+mod postgres;
 mod progress;
 mod recover;
 mod restore;
@@ -35,7 +37,7 @@ pub use copy::{MoveRequest, MoveSummary, Phase, Progress, ProgressCallback, copy
 pub use error::Error;
 pub use init::{InitResult, init};
 pub use journal::journal;
-pub use key::rotate_key;
+pub use key::{install_key, rotate_key};
 pub use progress::{backup_progress, restore_progress};
 pub use recover::recover;
 pub use restore::restore;

@@ -1,25 +1,29 @@
-//! All stores of one side of a move; files are opened exclusively.
+//! All stores of an installation, of any kind; files are opened exclusively.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
-use pd_base::clock::SharedClock;
-use pd_base::config::{CassandraUrl, StoreUrl, Stores};
+use pd_base::clock::{Clock as _, SharedClock, SystemClock};
+use pd_base::config::{StoreUrl, Stores};
 use pd_base::disk;
-use pd_base::ids::SharedIds;
+use pd_base::ids::SystemIds;
 use pd_store::archive::{Archive, Filter};
-use pd_store::cassandra::archive::CassandraArchive;
-use pd_store::cassandra::journal::{CassandraJournalStore, Namespace};
-use pd_store::cassandra::{Access, Store};
 use pd_store::journal::{JournalName, JournalStore, Seq, StoreRole, StoreUnusable, find_unusable};
+use pd_store::postgres::{self, Purpose};
+use pd_store::shared::{Database, Namespace, SharedJournals};
 use pd_store::sqlite::archive::SqliteArchive;
 use pd_store::sqlite::journal::{Options, SqliteStore};
 
-use crate::offline::{Error, files};
+use super::stores::StoresByRole;
+use super::{Error, files};
 use crate::{archive_path, journal_path};
 
 /// Concurrent appends to a file, which commits them together. `join_all` polls no more than these in order.
 const CONCURRENT_APPENDS: usize = 30;
+
+/// A process that has reported this recently is assumed to run.
+const RECENTLY_SEEN: Duration = Duration::from_secs(60);
 
 pub(super) struct OpenStores {
     /// URLs without duplicates; the archive's is the last, unless it shares a store with journals.
@@ -27,6 +31,14 @@ pub(super) struct OpenStores {
     pub(super) stores: Vec<OpenStore>,
     /// `None`: the installation never had one.
     pub(super) archive: Option<Arc<dyn Archive>>,
+    /// The shared ones among all of them, by name.
+    pub(super) databases: Vec<(String, Database)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Missing {
+    Create,
+    Refuse,
 }
 
 /// A journal store and its roles.
@@ -37,8 +49,8 @@ pub(super) struct OpenStore {
 }
 
 enum Kind {
-    File(SqliteStore),
-    Cluster(CassandraJournalStore),
+    File(Arc<SqliteStore>),
+    Shared(Arc<dyn SharedJournals>),
 }
 
 impl OpenStore {
@@ -48,15 +60,15 @@ impl OpenStore {
 
     pub(super) fn journal(&self) -> &dyn JournalStore {
         match &self.kind {
-            Kind::File(store) => store,
-            Kind::Cluster(journal) => journal,
+            Kind::File(store) => &**store,
+            Kind::Shared(journals) => &**journals,
         }
     }
 
-    pub(super) fn cluster(&self) -> Option<&Arc<Store>> {
+    pub(super) fn shared_journal(&self) -> Arc<dyn JournalStore> {
         match &self.kind {
-            Kind::File(_) => None,
-            Kind::Cluster(journal) => Some(journal.store()),
+            Kind::File(store) => Arc::clone(store) as _,
+            Kind::Shared(journals) => Arc::clone(journals) as _,
         }
     }
 
@@ -67,80 +79,86 @@ impl OpenStore {
     ) -> Result<(), pd_store::journal::Error> {
         match &self.kind {
             Kind::File(store) => store.begin_at(log, first).await,
-            Kind::Cluster(journal) => journal.begin_at(log, first).await,
+            Kind::Shared(journal) => journal.begin_at(log, first).await,
         }
     }
 
-    /// Concurrent appends that the store takes: a cluster decides one slot after the other.
+    /// Concurrent appends that the store takes: a shared one decides one slot after the other.
     pub(super) fn concurrent_appends(&self) -> usize {
         match &self.kind {
             Kind::File(_) => CONCURRENT_APPENDS,
-            Kind::Cluster(_) => 1,
+            Kind::Shared(_) => 1,
         }
     }
 }
 
 impl OpenStores {
-    /// Opens all stores; creates missing files only if `make` is set.
+    /// Opens all stores; `purpose` is for those on PostgreSQL.
     pub(super) async fn open(
         urls: &Stores,
         data: &Path,
-        make: bool,
-        (clock, ids): (&SharedClock, &SharedIds),
+        missing: Missing,
+        purpose: Purpose,
     ) -> Result<Self, Error> {
-        let mut side = Self { names: Vec::new(), stores: Vec::new(), archive: None };
+        let clock: SharedClock = Arc::new(SystemClock::new());
+        let mut side = Self { names: Vec::new(), stores: Vec::new(), archive: None, databases: Vec::new() };
+        // A reader before what it reads, so that no cursor is newer than its journal; the archive is read by all.
+        for (_, url) in urls.journals().into_iter().rev().chain([("archive", &urls.archive)]) {
+            if !matches!(url, StoreUrl::Sqlite(_)) && side.database(url).is_none() {
+                side.databases.push((url.to_string(), open_database(url, urls, purpose, &clock).await?));
+            }
+        }
         for (role, url) in urls.journals() {
             let name = store_url(url, data)?;
             if let Some(held) = side.stores.iter_mut().find(|held| held.name == name) {
                 held.roles.push(role);
                 continue;
             }
-            let kind = match url {
-                StoreUrl::Sqlite(_) => {
+            let kind = match side.database(url) {
+                Some(database) => Kind::Shared(database.journals(Namespace::JOURNALS).await?),
+                None => {
                     let path = journal_path(url, data)?;
-                    prepare_file(&path, make)?;
-                    Kind::File(SqliteStore::open(&path, Options::default(), Arc::clone(clock))?)
-                }
-                StoreUrl::Cassandra(url) => {
-                    let store = open_cluster(url, urls, (clock, ids)).await?;
-                    Kind::Cluster(CassandraJournalStore::open(store, Namespace::JOURNALS).await?)
+                    prepare_file(&path, missing)?;
+                    Kind::File(Arc::new(SqliteStore::open(&path, Options::default(), Arc::clone(&clock))?))
                 }
             };
             side.names.push(name.clone());
             side.stores.push(OpenStore { name, roles: vec![role], kind });
         }
-        side.open_archive(urls, data, make, (clock, ids)).await?;
+        let name = store_url(&urls.archive, data)?;
+        if !side.names.contains(&name) {
+            side.names.push(name);
+        }
+        side.archive = match side.database(&urls.archive) {
+            Some(database) => Some(Arc::new(database.archive(Namespace::ARCHIVE).await?)),
+            None => open_archive_file(archive_path(&urls.archive, data)?, missing, clock)?,
+        };
         Ok(side)
     }
 
-    async fn open_archive(
-        &mut self,
-        urls: &Stores,
-        data: &Path,
-        make: bool,
-        (clock, ids): (&SharedClock, &SharedIds),
-    ) -> Result<(), Error> {
-        let name = store_url(&urls.archive, data)?;
-        if !self.names.contains(&name) {
-            self.names.push(name.clone());
-        }
-        match &urls.archive {
-            StoreUrl::Sqlite(_) => {
-                let path = archive_path(&urls.archive, data)?;
-                if make || path.is_file() {
-                    prepare_file(&path, make)?;
-                    let archive = SqliteArchive::open(&path, Arc::clone(clock));
-                    let archive = archive.map_err(|reason| Error::Archive { path, reason })?;
-                    self.archive = Some(Arc::new(archive));
-                }
-            }
-            StoreUrl::Cassandra(url) => {
-                let shared = self.stores.iter().find(|held| held.name == name).and_then(OpenStore::cluster);
-                let store = match shared {
-                    Some(store) => Arc::clone(store),
-                    None => open_cluster(url, urls, (clock, ids)).await?,
-                };
-                self.archive = Some(Arc::new(CassandraArchive::open(store, Namespace::ARCHIVE).await?));
+    fn database(&self, url: &StoreUrl) -> Option<&Database> {
+        self.databases.iter().find(|(name, _)| *name == url.to_string()).map(|(_, database)| database)
+    }
+
+    pub(super) fn on_postgres(&self) -> impl Iterator<Item = &Arc<postgres::Store>> {
+        self.databases.iter().filter_map(|(_, database)| database.postgres())
+    }
+
+    pub(super) fn by_role(&self) -> StoresByRole {
+        let of = |log| self.of(&log).shared_journal();
+        let (doors, incidents) = (of(JournalName::door_index()), of(JournalName::incidents()));
+        StoresByRole { doors, incidents, notify: of(JournalName::notify()) }
+    }
+
+    /// Refuses shared stores on which a process has reported recently.
+    pub(super) async fn check_no_processes(&self) -> Result<(), Error> {
+        let since = SystemClock::new().now().minus(RECENTLY_SEEN);
+        for (name, database) in &self.databases {
+            let reports = database.presence().await?.reports().await?;
+            let recent = reports.iter().filter(|report| report.at >= since);
+            let nodes: Vec<String> = recent.map(|report| node_name(&report.text)).collect();
+            if !nodes.is_empty() {
+                return Err(Error::ProcessesRunning { store: name.clone(), nodes });
             }
         }
         Ok(())
@@ -194,31 +212,53 @@ impl OpenStores {
 }
 
 /// Creates the directory of a new file; otherwise the file must exist.
-fn prepare_file(path: &Path, make: bool) -> Result<(), Error> {
-    match make {
-        true => files::create_dir(disk::parent_dir(path)),
-        false if path.is_file() => Ok(()),
-        false => Err(Error::NoInstallation(path.to_owned())),
+fn prepare_file(path: &Path, missing: Missing) -> Result<(), Error> {
+    match missing {
+        Missing::Create => files::create_dir(disk::parent_dir(path)),
+        Missing::Refuse if path.is_file() => Ok(()),
+        Missing::Refuse => Err(Error::NoInstallation(path.to_owned())),
     }
 }
 
 /// URL of a store, with an absolute path for a file.
-pub(super) fn store_url(url: &StoreUrl, data: &Path) -> Result<String, Error> {
+fn store_url(url: &StoreUrl, data: &Path) -> Result<String, Error> {
     Ok(match url {
         StoreUrl::Sqlite(_) => {
             let path: PathBuf = journal_path(url, data)?;
             let absolute = std::path::absolute(&path).map_err(Error::at(&path))?;
             StoreUrl::Sqlite(absolute).to_string()
         }
-        StoreUrl::Cassandra(url) => url.to_string(),
+        StoreUrl::Cassandra(_) | StoreUrl::Postgres(_) => url.to_string(),
     })
 }
 
-async fn open_cluster(
-    url: &CassandraUrl,
+fn open_archive_file(
+    path: PathBuf,
+    missing: Missing,
+    clock: SharedClock,
+) -> Result<Option<Arc<dyn Archive>>, Error> {
+    if missing == Missing::Refuse && !path.is_file() {
+        return Ok(None);
+    }
+    prepare_file(&path, missing)?;
+    let archive = SqliteArchive::open(&path, clock).map_err(|reason| Error::Archive { path, reason })?;
+    Ok(Some(Arc::new(archive)))
+}
+
+async fn open_database(
+    url: &StoreUrl,
     urls: &Stores,
-    (clock, ids): (&SharedClock, &SharedIds),
-) -> Result<Arc<Store>, Error> {
-    let access = Access { url: url.clone(), cassandra: urls.cassandra.clone() };
-    Ok(Store::open(&access, Arc::clone(clock), Arc::clone(ids)).await?)
+    purpose: Purpose,
+    clock: &SharedClock,
+) -> Result<Database, Error> {
+    let (clock, ids) = (Arc::clone(clock), Arc::new(SystemIds));
+    let StoreUrl::Postgres(url) = url else { return Ok(Database::open(url, urls, clock, ids).await?) };
+    let access = postgres::Access { url: url.clone(), settings: urls.postgres.clone() };
+    Ok(Database::Postgres(postgres::Store::open(access, purpose, clock, ids).await?))
+}
+
+/// The node's name in a process's status.
+fn node_name(text: &str) -> String {
+    let told = serde_json::from_str::<serde_json::Value>(text).ok();
+    told.and_then(|told| told["node"].as_str().map(str::to_owned)).unwrap_or_else(|| "a process".to_owned())
 }

@@ -7,10 +7,12 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, SystemClock};
 use pd_base::ids::{Ids as _, SystemIds};
 use pd_base::time::Timestamp;
+use pd_domain::incidents::decide;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::stage::Notify;
@@ -22,7 +24,7 @@ use uuid::Uuid;
 
 use super::owner::keeping_owner;
 use super::stores::{self, StoresByRole};
-use super::{Error, Finding, Installation, RESTORED, files};
+use super::{Error, Finding, Installation, RESTORED, files, postgres};
 
 const READ_BYTES: usize = 4 << 20;
 
@@ -34,11 +36,20 @@ pub(super) struct Mismatch {
     cursor: Option<(JournalName, Cursor)>,
 }
 
+impl Mismatch {
+    pub(super) fn is_repairable(&self) -> bool {
+        self.cursor.is_some()
+    }
+}
+
 /// Finds stopped stages; with `apply`, corrects their cursors so that they can continue.
 ///
 /// # Errors
 /// A store cannot be read, or a server runs while `apply` is set.
 pub fn recover(of: &Installation, apply: bool) -> Result<Vec<Finding>, Error> {
+    if of.config.store.are_on_postgres() {
+        return postgres::recover(of, apply);
+    }
     if !apply {
         let journals = StoresByRole::new(&stores::open_read_only(of)?);
         let found = stores::block_on(find_mismatches(&journals))?;
@@ -58,7 +69,7 @@ fn correct_cursors(of: &Installation) -> Result<Vec<Finding>, Error> {
     }
     let journals = StoresByRole::new(&open);
     let found = stores::block_on(find_mismatches(&journals))?;
-    if found.iter().any(|mismatch| mismatch.cursor.is_some()) {
+    if found.iter().any(Mismatch::is_repairable) {
         // First of all: messages that may have been sent must not be sent again, even if this process is killed.
         files::write(&of.data.join(RESTORED), format!("{}\n", clock.now().to_iso()).as_bytes())?;
         files::sync_dir(&of.data)?;
@@ -199,21 +210,40 @@ async fn first_entry_after(
 }
 
 /// Writes the corrected cursors into the readers' own journals.
-async fn write_cursors(journals: &StoresByRole, found: &[Mismatch], now: Timestamp) -> Result<(), Error> {
+pub(super) async fn write_cursors(
+    journals: &StoresByRole,
+    found: &[Mismatch],
+    now: Timestamp,
+) -> Result<(), Error> {
     for log in [JournalName::incidents(), JournalName::notify()] {
         let of_log = found.iter().filter(|mismatch| mismatch.reader == log);
         let cursors: Vec<_> = of_log.filter_map(|mismatch| mismatch.cursor.clone()).collect();
         if cursors.is_empty() {
             continue;
         }
-        let journal = journals.of(&log);
         let body = Body::<()> { cursors, dropped: Vec::new(), facts: Vec::new() }.encode();
-        let entry =
-            Entry { id: SystemIds.uuid(now), writer: SystemIds.uuid(now), at: now, format: FORMAT, body };
-        let at = journal.extent(&log).await?.next;
-        if journal.append(&log, at, entry).await? != AppendResult::Appended {
-            return Err(Error::InUse(log.as_str().into()));
-        }
+        append(journals, &log, body, now).await?;
     }
     Ok(())
+}
+
+/// Begins an epoch in the journal itself, so that whichever process starts next sends nothing of before.
+pub(super) async fn start_epoch(journals: &StoresByRole, now: Timestamp) -> Result<(), Error> {
+    let facts = decide::start_epoch(&Incidents::load(&*journals.incidents).await?.state, now);
+    let body = Body { cursors: Vec::new(), dropped: Vec::new(), facts }.encode();
+    append(journals, &JournalName::incidents(), body, now).await
+}
+
+async fn append(
+    journals: &StoresByRole,
+    log: &JournalName,
+    body: Bytes,
+    now: Timestamp,
+) -> Result<(), Error> {
+    let journal = journals.of(log);
+    let entry = Entry { id: SystemIds.uuid(now), writer: SystemIds.uuid(now), at: now, format: FORMAT, body };
+    match journal.append(log, journal.extent(log).await?.next, entry).await? {
+        AppendResult::Appended => Ok(()),
+        AppendResult::Taken(_) | AppendResult::Sealed => Err(Error::InUse(log.as_str().into())),
+    }
 }

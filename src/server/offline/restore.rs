@@ -11,7 +11,7 @@ use pd_base::disk;
 
 use super::manifest::Manifest;
 use super::owner::keeping_owner;
-use super::{Error, Installation, RESTORED, Summary, files, stores};
+use super::{Error, Installation, RESTORED, Summary, files, postgres, stores};
 
 /// Suffixes of the files that belong to a store.
 const STORE_FILES: [&str; 3] = ["", "-wal", "-shm"];
@@ -28,10 +28,11 @@ struct FileRestore {
 /// # Errors
 /// The backup does not fit, a server runs, or files cannot be written; existing data are unchanged.
 pub fn restore(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
-    keeping_owner(of, || replace_files(of, from, replace))
+    let restore = if of.config.store.are_on_postgres() { postgres::restore } else { replace_files };
+    keeping_owner(of, || restore(of, from, replace))
 }
 
-fn replace_files(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
+pub(super) fn replace_files(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
     let manifest = Manifest::verify(from)?;
     let places = destinations(of, from, &manifest)?;
     files::create_dir(&of.data)?;

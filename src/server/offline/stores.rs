@@ -1,11 +1,14 @@
 //! An installation's stores: their paths, and read-only access to all of them at one moment.
 
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use pd_store::journal::{JournalName, JournalStore, StoreRole};
+use pd_store::postgres::Purpose;
 use pd_store::sqlite::journal::ReadOnlyStore;
+use tokio::runtime::Runtime;
 
+use super::open_stores::{Missing, OpenStores};
 use super::{Error, Installation};
 use crate::{archive_path, journal_path};
 
@@ -46,6 +49,17 @@ impl StoresByRole {
         }
     }
 
+    /// Each store once, in the order of [`ROLES`].
+    pub(super) fn distinct(&self) -> Vec<&Arc<dyn JournalStore>> {
+        let mut distinct: Vec<&Arc<dyn JournalStore>> = Vec::new();
+        for store in [&self.notify, &self.incidents, &self.doors] {
+            if !distinct.iter().any(|other| Arc::ptr_eq(other, store)) {
+                distinct.push(store);
+            }
+        }
+        distinct
+    }
+
     /// From open stores and their roles. Each role must have a store.
     pub(super) fn new<J: JournalStore>(stores: &[(Arc<J>, Vec<String>)]) -> Self {
         let of = |role: &str| {
@@ -72,13 +86,39 @@ pub(super) fn open_read_only(of: &Installation) -> Result<Vec<StoreWithRoles>, E
     Ok(looks)
 }
 
+/// All journal stores, to be read while a server may run. Those on PostgreSQL show one moment.
+pub(super) fn open_for_reading(of: &Installation) -> Result<StoresByRole, Error> {
+    if !of.config.store.are_shared() {
+        return Ok(StoresByRole::new(&open_read_only(of)?));
+    }
+    block_on_local(async || {
+        Ok(OpenStores::open(&of.config.store, &of.data, Missing::Refuse, Purpose::Reading).await?.by_role())
+    })
+}
+
 /// Runs a future on a thread of its own, so that this works inside a runtime, too.
 pub(super) fn block_on<T: Send>(work: impl Future<Output = Result<T, Error>> + Send) -> Result<T, Error> {
+    block_on_local(async || work.await)
+}
+
+/// As [`block_on`], for work that cannot move between threads.
+pub(super) fn block_on_local<T: Send>(
+    work: impl AsyncFnOnce() -> Result<T, Error> + Send,
+) -> Result<T, Error> {
+    // One for all calls: a connection to a database ends with the runtime on which it was made.
+    static RUNTIME: OnceLock<Runtime> = OnceLock::new();
+    let runtime = match RUNTIME.get() {
+        Some(runtime) => runtime,
+        None => {
+            let new = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+            if let Err(surplus) = RUNTIME.set(new) {
+                surplus.shutdown_background();
+            }
+            RUNTIME.wait()
+        }
+    };
     std::thread::scope(|scope| {
-        let thread = scope.spawn(|| {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            runtime.block_on(work)
-        });
+        let thread = scope.spawn(|| runtime.block_on(work()));
         thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
 }

@@ -81,8 +81,7 @@ mod tests {
             chmod(file, 0o600);
         }
         let url = StoreUrl::Sqlite(store.clone());
-        let private =
-            PrivateFiles::of(&data, &Stores::from_default(url, pd_base::config::Cassandra::default()));
+        let private = PrivateFiles::of(&data, &Stores::from_default(url));
         assert_eq!(private.warnings(), Vec::<String>::new());
 
         chmod(&store, 0o644);

@@ -45,7 +45,7 @@ impl FormatUpgrade {
         }
         let made = if founded { Ok(None) } else { self.back_up(format).await.map(Some) };
         let switched = match made {
-            Ok(backup) => self.enable().await.map(|()| backup),
+            Ok(backup) => enable_newest(&self.commands).await.map(|()| backup),
             Err(reason) => Err(format!("the backup failed: {reason}")),
         };
         match switched {
@@ -77,8 +77,8 @@ impl FormatUpgrade {
         copied.map_err(|error| error.to_string())??;
         Ok(to)
     }
+}
 
-    async fn enable(&self) -> Result<(), String> {
-        internal_service::submit(&self.commands, Operation::EnableFormat { format: NEWEST }).await.map(|_| ())
-    }
+pub(crate) async fn enable_newest(commands: &CommandIntake) -> Result<(), String> {
+    internal_service::submit(commands, Operation::EnableFormat { format: NEWEST }).await.map(|_| ())
 }

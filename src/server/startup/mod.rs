@@ -34,6 +34,8 @@ pub(super) struct Startup {
     pub(super) commands: CommandIntake,
     pub(super) contexts: Option<PathBuf>,
     pub(super) url: Url,
+    /// Whether a new installation need not wait for `pd store upgrade`: no older release can use its stores.
+    pub(super) begins_in_newest_format: bool,
     /// Nothing is sent until this is set.
     pub(super) epoch: watch::Sender<Option<u32>>,
     /// Why this process sends nothing, for its status.
@@ -59,6 +61,7 @@ impl Startup {
                 key.display()
             ));
         }
+        startup_secrets::revoke_tokens(&self.data_dir, &self.commands, &state).await;
         local_monitor_host::ensure_service(&self.commands, &state, &*self.world.ids, &self.world.clock).await;
         match epoch::epoch(&self.data_dir, &self.world, &self.incidents).await {
             Ok(epoch) => {
@@ -84,11 +87,19 @@ impl Startup {
         let (contexts, by) = (self.contexts.as_deref(), (&self.commands, &self.incidents));
         match ensure_installation(by, &self.data_dir, &*self.world.ids, contexts, &self.url).await {
             Ok(None) => {}
-            Ok(Some(founded)) => terminal::print_line(&format!(
-                "{}\nthe other nodes need a copy of {}",
-                founded.hint(),
-                self.data_dir.at("key").display()
-            )),
+            Ok(Some(founded)) => {
+                let key = self.data_dir.at("key");
+                terminal::print_line(&format!(
+                    "{}\nthe other nodes need a copy of {}",
+                    founded.hint(),
+                    key.display()
+                ));
+                if self.begins_in_newest_format
+                    && let Err(reason) = format_upgrade::enable_newest(&self.commands).await
+                {
+                    tracing::warn!(reason, "stored data begin in an old format: run `pd store upgrade`");
+                }
+            }
             Err(error) => {
                 let cause =
                     std::error::Error::source(&error).map(|cause| format!(": {cause}")).unwrap_or_default();

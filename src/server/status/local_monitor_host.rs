@@ -23,6 +23,8 @@ use pd_pipeline::notify::transport::Outcome;
 use pd_pipeline::self_monitor::outage_detector::OutageAlert;
 use pd_pipeline::self_monitor::rules::{Action, Bounds, HealthSample, StoreHealth};
 use pd_pipeline::self_monitor::{AlertDelivery, MonitorHost, Settings, outlook};
+use pd_store::postgres::Halt;
+use pd_store::shared::Database;
 use serde_json::json;
 use tokio::sync::watch;
 
@@ -198,7 +200,9 @@ impl MonitorHost for LocalMonitorHost {
             age("notify", self.sources.notify.status.borrow().oldest_pending),
         ];
         let closed = self.sources.intake_problem.borrow().clone();
-        let failing = closed.or_else(|| {
+        let away =
+            || self.sources.kind.databases().iter().find_map(|database| database.postgres()?.problem());
+        let failing = closed.or_else(away).or_else(|| {
             let (store, _) = self.sources.load.appends.failing()?;
             let of = |blocked: &Option<String>| blocked.clone();
             let said = match store {
@@ -217,7 +221,13 @@ impl MonitorHost for LocalMonitorHost {
         let state = Arc::clone(&self.sources.incidents.state.borrow());
         let disabled = state.subscribers().filter(|(_, it)| it.endpoint().is_disabled(now));
         let label = |(id, it): (ObjectId, &dyn Subscriber)| format!("{} {id}", it.kind().names().label);
+        let databases = self.sources.kind.databases();
+        let postgres = || databases.iter().filter_map(Database::postgres);
         HealthSample {
+            store_risks: postgres().map(|store| store.risk()).collect(),
+            lost: postgres()
+                .find_map(|store| store.halt().filter(|halt| *halt != Halt::Replaced))
+                .map(|halt| halt.to_string()),
             stages,
             providers: providers.collect(),
             relays: relays

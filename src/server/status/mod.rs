@@ -23,6 +23,7 @@ use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Statuses};
 use pd_pipeline::self_monitor::outlook::{Condition, Outlook};
 use pd_pipeline::stage::{self, Handle, WorkKind};
+use pd_store::shared::Database;
 use pd_wire::status::{
     Health, Job, OVERDUE_SECONDS, Process, ProcessReport, Safeguards, Stage, Store, StoreNode,
 };
@@ -140,7 +141,7 @@ impl StatusSources {
         Safeguards {
             has_heartbeat: watch.heartbeat.is_some(),
             compares_clock: !has_files || watch.heartbeat.is_some() || watch.clock_url.is_some(),
-            makes_backups: has_files.then(|| config.backup.is_some()),
+            makes_backups: (!self.stores.has_cassandra()).then(|| config.backup.is_some()),
             last_backup_at: outlook.backups.as_ref().and_then(|it| it.latest_at).map(Timestamp::to_iso),
             certificate_until: ends.min().flatten().map(Timestamp::to_iso),
         }
@@ -148,9 +149,8 @@ impl StatusSources {
 
     /// A hint if the clock is so wrong that other processes go first.
     fn clock_hint(&self) -> Option<String> {
-        let StoreKind::Clusters(clusters) = &self.kind else { return None };
-        let ahead =
-            clusters.iter().filter_map(|cluster| cluster.store.borrow().store().ok()?.report().ahead_ms());
+        let databases = self.kind.databases();
+        let ahead = databases.iter().filter_map(Database::ahead_ms);
         let worst = ahead.max_by_key(|ahead| ahead.unsigned_abs())?;
         let off = Duration::from_millis(worst.unsigned_abs());
         let side = if worst < 0 { "ahead of" } else { "behind" };
@@ -175,15 +175,20 @@ impl StatusSources {
                 "notify" => self.notify.status.borrow().blocked.clone(),
                 _ => None,
             };
-            Store { name: name.to_owned(), url: url.to_string(), error, ..self.cluster(name) }
+            let shared = self.cluster(name);
+            Store {
+                name: name.to_owned(),
+                url: url.to_string(),
+                error: error.or(shared.error.clone()),
+                ..shared
+            }
         };
         self.stores.all().into_iter().map(store).collect()
     }
 
-    /// The nodes of the cluster that is used for this.
+    /// The state of the shared store that is used for this.
     fn cluster(&self, usage: &str) -> Store {
-        let StoreKind::Clusters(clusters) = &self.kind else { return Store::default() };
-        let used = clusters.iter().find(|cluster| cluster.uses.contains(&usage));
+        let used = self.kind.clusters().iter().find(|cluster| cluster.uses.contains(&usage));
         used.map(cluster_status).unwrap_or_default()
     }
 
@@ -243,9 +248,18 @@ fn work_kind_name(kind: &WorkKind) -> String {
     }
 }
 
-/// A cluster's nodes, and how many of them may still fail.
 fn cluster_status(cluster: &Cluster) -> Store {
-    let Ok(store) = cluster.store.borrow().store() else { return Store::default() };
+    match cluster.database() {
+        None => Store::default(),
+        Some(Database::Cassandra(store)) => cassandra_status(&store),
+        Some(Database::Postgres(store)) => {
+            Store { error: store.problem(), primary: store.primary(), risk: store.risk(), ..Store::default() }
+        }
+    }
+}
+
+/// Its nodes, and how many of them may still fail.
+fn cassandra_status(store: &pd_store::cassandra::Store) -> Store {
     let report = store.report();
     let nodes = report.nodes.iter().map(|node| StoreNode {
         address: node.address.clone(),

@@ -8,14 +8,13 @@ use pd_base::time::Timestamp;
 use pd_domain::notify::limits::CLOCK_SKEW_MAX;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::PeerSettings;
-use pd_store::cassandra::{Presence, Store};
+use pd_store::shared::{self, Database, Presence};
 use pd_wire::status::{Process, ProcessReport};
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use crate::stores::clusters::Cluster;
-use crate::stores::lazy_store::OpenState;
 
 /// Interval between checks of the duration of appends, and of the clock.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -39,14 +38,15 @@ pub(crate) fn peer_settings(
     let (publish_health, health) = watch::channel(StoreHealth::default());
     let (publish_off, off) = watch::channel(false);
     for cluster in &clusters {
-        tokio::spawn(shutdown.clone().run_until_cancelled_owned(watch_nodes(cluster.store.clone())));
+        tokio::spawn(shutdown.clone().run_until_cancelled_owned(watch_servers(cluster.clone())));
     }
     tokio::spawn(async move {
         while !shutdown.is_cancelled() {
-            let open: Vec<_> = clusters.iter().filter_map(open_store).collect();
-            publish_p99.send_replace(open.iter().map(|store| store.write_p99()).max().unwrap_or_default());
-            let reports: Vec<_> = open.iter().map(|store| store.report()).collect();
-            let ahead = reports.iter().filter_map(|report| report.ahead_ms());
+            let open: Vec<_> = clusters.iter().filter_map(Cluster::database).collect();
+            publish_p99.send_replace(open.iter().map(Database::write_p99).max().unwrap_or_default());
+            let reports: Vec<_> =
+                open.iter().filter_map(Database::cassandra).map(|store| store.report()).collect();
+            let ahead = open.iter().filter_map(Database::ahead_ms);
             let skew = ahead.map(|ahead| Duration::from_millis(ahead.unsigned_abs())).max();
             let margin = reports.iter().filter_map(|report| report.margin()).min();
             let margin = margin.map(|margin| u32::try_from(margin).unwrap_or(0));
@@ -70,17 +70,11 @@ pub(crate) fn peer_settings(
     (PeerSettings::new(p99, off), health)
 }
 
-/// Polls the nodes for their state, once the store is open.
-async fn watch_nodes(mut store: watch::Receiver<OpenState<Arc<Store>>>) {
-    let open = |opening: &OpenState<Arc<Store>>| matches!(opening, OpenState::Open(_));
-    let opened = store.wait_for(open).await.ok().and_then(|opening| opening.store().ok());
-    if let Some(store) = opened {
-        store.watch_nodes().await;
+/// Polls the store's servers for their state, once it is open.
+async fn watch_servers(cluster: Cluster) {
+    if let Some(database) = cluster.opened().await {
+        database.watch().await;
     }
-}
-
-fn open_store(cluster: &Cluster) -> Option<Arc<Store>> {
-    cluster.store.borrow().store().ok()
 }
 
 /// Whether a process has reported lately, or nothing is known yet.
@@ -141,12 +135,12 @@ pub(crate) async fn exchange_status(
 ) {
     let (started_at, mut away_since) = (clock.now(), Some(away_since));
     let mut told_at: Option<Duration> = None;
-    let mut presence = None;
+    let mut presence: Option<Box<dyn Presence>> = None;
     while !shutdown.is_cancelled() {
-        if let (None, Some(store)) = (&presence, open_store(&doors)) {
-            presence = Presence::open(store).await.ok();
+        if let (None, Some(store)) = (&presence, doors.database()) {
+            presence = store.presence().await.ok();
         }
-        if let Some(presence) = &presence {
+        if let Some(presence) = presence.as_deref() {
             let (now, node) = (clock.monotonic(), me.borrow().node.clone());
             // Before the row is overwritten, or another process with this name might never be seen.
             read_reports(presence, &publish, &node, &clock).await;
@@ -160,7 +154,9 @@ pub(crate) async fn exchange_status(
                 // Only the process itself shows its jobs.
                 row.jobs.clear();
                 let text = serde_json::to_string(&row).expect("numbers and strings");
-                if let Err(failure) = presence.report(&row.node, clock.now(), &text).await {
+                if let Err(failure) =
+                    presence.report(&row.node, shared::ProcessReport { at: clock.now(), text }).await
+                {
                     tracing::debug!(%failure, "cannot publish the status of this process");
                 }
                 read_reports(presence, &publish, &node, &clock).await;
@@ -171,7 +167,7 @@ pub(crate) async fn exchange_status(
 }
 
 async fn read_reports(
-    presence: &Presence,
+    presence: &dyn Presence,
     publish: &watch::Sender<Arc<Vec<ProcessReport>>>,
     node: &str,
     clock: &SharedClock,

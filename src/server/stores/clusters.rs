@@ -1,16 +1,16 @@
-//! Opens stores that are keyspaces of a cluster: each once, as soon as it answers, and without delaying the others.
+//! Opens shared stores: each once, as soon as it answers, and without delaying the others.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use pd_base::clock::{SharedClock, within};
-use pd_base::config::{CassandraUrl, StoreUrl, Stores as Urls};
+use pd_base::config::{StoreUrl, Stores as Urls};
 use pd_base::ids::SharedIds;
 use pd_store::archive::Archive;
-use pd_store::cassandra::archive::{ArchiveError, CassandraArchive};
-use pd_store::cassandra::journal::{CassandraJournalStore, Namespace};
-use pd_store::cassandra::{Access, OpenError, Store};
 use pd_store::journal::{self, JournalStore};
+use pd_store::postgres::Halt;
+use pd_store::shared::{Database, Namespace, OpenError};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -20,13 +20,33 @@ use super::lazy_store::{LazyArchive, OpenFailure, OpenState, open_with_retries};
 /// How long a start waits for its stores; it continues without those that do not answer.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A keyspace, and what it is used for.
+/// A shared store, and what it is used for.
 #[derive(Clone)]
 pub(crate) struct Cluster {
-    pub(crate) url: CassandraUrl,
+    pub(crate) url: StoreUrl,
     /// `doors`, `incidents`, `notify`, `archive`.
     pub(crate) uses: Vec<&'static str>,
-    pub(crate) store: watch::Receiver<OpenState<Arc<Store>>>,
+    pub(crate) store: watch::Receiver<OpenState<Database>>,
+}
+
+impl Cluster {
+    /// `None` until it is open.
+    pub(crate) fn database(&self) -> Option<Database> {
+        self.store.borrow().store().ok()
+    }
+
+    /// `None` if it never opens.
+    pub(crate) async fn opened(&self) -> Option<Database> {
+        wait_until_open(self.store.clone()).await.ok()
+    }
+
+    /// Why nothing can be stored in it at present, as far as is known without trying.
+    pub(crate) fn problem(&self) -> Option<String> {
+        match self.store.borrow().store() {
+            Ok(database) => database.postgres()?.problem(),
+            Err(error) => Some(error.to_string()),
+        }
+    }
 }
 
 pub(crate) struct Clusters {
@@ -42,7 +62,7 @@ struct Opener {
     clock: SharedClock,
     ids: SharedIds,
     shutdown: CancellationToken,
-    cassandra: pd_base::config::Cassandra,
+    settings: Arc<Urls>,
     /// Whether retries and hedges have a budget.
     controls: bool,
 }
@@ -60,11 +80,10 @@ impl Clusters {
         shutdown: CancellationToken,
         controls: bool,
     ) -> Result<Self, String> {
-        let cassandra = urls.cassandra.clone();
-        let opener = Opener { clock: Arc::clone(&clock), ids, shutdown, cassandra, controls };
+        let settings = Arc::new(urls.clone());
+        let opener = Opener { clock: Arc::clone(&clock), ids, shutdown, settings, controls };
         let mut all: Vec<Cluster> = Vec::new();
         for (usage, url) in urls.all() {
-            let StoreUrl::Cassandra(url) = url else { continue };
             match all.iter_mut().find(|cluster| cluster.url == *url) {
                 Some(cluster) => cluster.uses.push(usage),
                 None => {
@@ -78,7 +97,7 @@ impl Clusters {
             used.expect("every store is a cluster when one is").store.clone()
         };
         let archive = opener.archive(of("archive"));
-        let opening: Vec<_> = all.iter().map(|cluster| opener.journal(cluster.store.clone())).collect();
+        let opening: Vec<_> = all.iter().map(|cluster| opener.journal(cluster)).collect();
         for (cluster, journal) in all.iter().zip(&opening) {
             let first_words = async {
                 if first_attempt(cluster.store.clone()).await? {
@@ -104,36 +123,31 @@ impl Clusters {
 }
 
 impl Opener {
-    fn store(&self, url: CassandraUrl) -> watch::Receiver<OpenState<Arc<Store>>> {
-        let access = Arc::new(Access { url: url.clone(), cassandra: self.cassandra.clone() });
+    fn store(&self, url: StoreUrl) -> watch::Receiver<OpenState<Database>> {
         let of = self.clone();
         self.begin(url.to_string(), move || {
-            let (access, of) = (Arc::clone(&access), of.clone());
+            let (url, of) = (url.clone(), of.clone());
             async move {
-                let store = Store::open(&access, of.clock, of.ids).await.map_err(failed)?;
-                if !of.controls {
+                let database = Database::open(&url, &of.settings, of.clock, of.ids).await.map_err(failed)?;
+                if let (Some(store), false) = (database.cassandra(), of.controls) {
                     store.lift_budget();
                 }
-                Ok(store)
+                Ok(database)
             }
         })
     }
 
-    fn journal(
-        &self,
-        store: watch::Receiver<OpenState<Arc<Store>>>,
-    ) -> watch::Receiver<OpenState<Arc<dyn JournalStore>>> {
+    fn journal(&self, cluster: &Cluster) -> watch::Receiver<OpenState<Arc<dyn JournalStore>>> {
+        let cluster = cluster.clone();
         self.begin("journals".to_owned(), move || {
-            let store = store.clone();
+            let Cluster { url, store, .. } = cluster.clone();
             async move {
-                let store = wait_until_open(store).await?;
-                let name = store.name().to_owned();
-                let journal =
-                    CassandraJournalStore::open(store, Namespace::JOURNALS).await.map_err(failed)?;
-                match journal::find_unusable(&journal).await {
-                    Ok(None) => Ok(Arc::new(journal) as Arc<dyn JournalStore>),
+                let journals =
+                    wait_until_open(store).await?.journals(Namespace::JOURNALS).await.map_err(failed)?;
+                match journal::find_unusable(&*journals).await {
+                    Ok(None) => Ok(journals as Arc<dyn JournalStore>),
                     Ok(Some(refused)) => {
-                        Err(OpenFailure { retry: false, reason: format!("{name}: {refused}") })
+                        Err(OpenFailure { retry: false, reason: format!("{url}: {refused}") })
                     }
                     Err(error) => Err(of_read(&error)),
                 }
@@ -143,14 +157,13 @@ impl Opener {
 
     fn archive(
         &self,
-        store: watch::Receiver<OpenState<Arc<Store>>>,
+        store: watch::Receiver<OpenState<Database>>,
     ) -> watch::Receiver<OpenState<Arc<dyn Archive>>> {
         self.begin("archive".to_owned(), move || {
             let store = store.clone();
             async move {
-                let archive = CassandraArchive::open(wait_until_open(store).await?, Namespace::ARCHIVE)
-                    .await
-                    .map_err(of_archive)?;
+                let archive =
+                    wait_until_open(store).await?.archive(Namespace::ARCHIVE).await.map_err(failed)?;
                 Ok(Arc::new(archive) as Arc<dyn Archive>)
             }
         })
@@ -185,23 +198,14 @@ async fn first_attempt<T>(mut of: watch::Receiver<OpenState<T>>) -> Result<bool,
 }
 
 /// The store, once it is open.
-async fn wait_until_open(
-    mut store: watch::Receiver<OpenState<Arc<Store>>>,
-) -> Result<Arc<Store>, OpenFailure> {
+async fn wait_until_open(mut store: watch::Receiver<OpenState<Database>>) -> Result<Database, OpenFailure> {
     let away = |again, reason: &str| OpenFailure { retry: again, reason: reason.to_owned() };
     let ended =
-        |opening: &OpenState<Arc<Store>>| matches!(opening, OpenState::Open(_) | OpenState::Unusable(_));
+        |opening: &OpenState<Database>| matches!(opening, OpenState::Open(_) | OpenState::Unusable(_));
     match store.wait_for(ended).await.as_deref() {
-        Ok(OpenState::Open(store)) => Ok(Arc::clone(store)),
+        Ok(OpenState::Open(store)) => Ok(store.clone()),
         Ok(OpenState::Unusable(reason)) => Err(away(false, reason)),
         Ok(OpenState::Pending | OpenState::Retrying(_)) | Err(_) => Err(away(true, "the process ends")),
-    }
-}
-
-fn of_archive(error: ArchiveError) -> OpenFailure {
-    match error {
-        ArchiveError::Open(error) => failed(error),
-        ArchiveError::Index(error) => of_read(&error),
     }
 }
 
@@ -209,19 +213,8 @@ fn of_read(error: &journal::Error) -> OpenFailure {
     OpenFailure { retry: matches!(error, journal::Error::Unavailable { .. }), reason: error.to_string() }
 }
 
-/// A store that does not answer may do so later. One that answers, but cannot be used, needs an operator.
 fn failed(error: OpenError) -> OpenFailure {
-    let again = match &error {
-        OpenError::Unreachable { .. } => true,
-        OpenError::Failed { failure, .. } => failure.retryable,
-        OpenError::File { .. }
-        | OpenError::NoDatacenter { .. }
-        | OpenError::NoSchema { .. }
-        | OpenError::Volatile { .. }
-        | OpenError::OtherSchema { .. }
-        | OpenError::Node { .. } => false,
-    };
-    OpenFailure { retry: again, reason: error.to_string() }
+    OpenFailure { retry: error.is_retryable(), reason: error.to_string() }
 }
 
 /// Publishes why no events are accepted, until the shutdown.
@@ -231,15 +224,30 @@ pub(crate) async fn watch_doors(
     shutdown: CancellationToken,
 ) {
     let Some(doors) = clusters.into_iter().find(|cluster| cluster.uses.contains(&"doors")) else { return };
-    let mut store = doors.store;
+    let update = || drop(publish.send_replace(doors.problem()));
     let follow = async {
-        loop {
-            let why_not = store.borrow_and_update().problem();
-            publish.send_replace(why_not);
-            if store.changed().await.is_err() {
-                return;
-            }
+        let mut opening = doors.store.clone();
+        update();
+        while opening.changed().await.is_ok() {
+            update();
+        }
+        if let Some(Database::Postgres(store)) = doors.database() {
+            store.follow_problem(&update).await;
         }
     };
     shutdown.run_until_cancelled(follow).await;
+}
+
+/// Returns when one of the stores was recovered or restored under this process.
+pub(crate) async fn replaced(clusters: &[Cluster]) -> Halt {
+    let waits = clusters.iter().map(|cluster| async move {
+        match cluster.opened().await {
+            Some(Database::Postgres(store)) => store.replaced().await,
+            Some(Database::Cassandra(_)) | None => std::future::pending().await,
+        }
+    });
+    if waits.collect::<FuturesUnordered<_>>().next().await.is_none() {
+        std::future::pending::<()>().await;
+    }
+    Halt::Replaced
 }

@@ -45,11 +45,6 @@ impl<T: Clone> OpenState<T> {
             Self::Retrying(reason) | Self::Unusable(reason) => Err(unavailable(reason)),
         }
     }
-
-    /// Why it is not open.
-    pub(crate) fn problem(&self) -> Option<String> {
-        self.store().err().map(|error| error.to_string())
-    }
 }
 
 fn unavailable(reason: &str) -> Error {

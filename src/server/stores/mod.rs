@@ -14,6 +14,7 @@ use pd_base::config::{StoreUrl, Stores as Urls};
 use pd_base::ids::SharedIds;
 use pd_store::archive::Archive;
 use pd_store::journal::{JournalStore, StoreUnusable, find_unusable};
+use pd_store::shared::Database;
 use pd_store::sqlite::archive::SqliteArchive;
 use pd_store::sqlite::journal::{Options, SqliteStore};
 use tokio::sync::watch;
@@ -36,13 +37,13 @@ pub enum Error {
     Cluster(String),
     /// A password or certificate.
     #[error(transparent)]
-    ClusterFile(pd_store::cassandra::OpenError),
+    ClusterFile(pd_store::shared::FileError),
     #[error("{store}: {refused}")]
     Refused { store: String, refused: StoreUnusable },
     /// The marker that says whether a store may be used cannot be read.
     #[error("cannot read the store: {0}")]
     Unreadable(#[from] pd_store::journal::Error),
-    /// Files belong to one process, clusters to many.
+    /// Files belong to one process, databases to many.
     #[error(
         "[store] mixes a file ({file}) and a cluster ({cluster}): use files for all of doors, incidents, notify and archive, or clusters for all"
     )]
@@ -61,8 +62,22 @@ pub(super) struct Stores {
 pub(super) enum StoreKind {
     /// Files, which no other process uses; with the doors' store, whose free space decides whether events are accepted.
     Files(Arc<SqliteStore>),
-    /// Keyspaces, which other processes may use, too.
+    /// Databases, which other processes may use, too.
     Clusters(Vec<Cluster>),
+}
+
+impl StoreKind {
+    pub(super) fn clusters(&self) -> &[Cluster] {
+        match self {
+            Self::Files(_) => &[],
+            Self::Clusters(clusters) => clusters,
+        }
+    }
+
+    /// The shared stores that are open.
+    pub(super) fn databases(&self) -> Vec<Database> {
+        self.clusters().iter().filter_map(Cluster::database).collect()
+    }
 }
 
 impl Stores {
@@ -90,7 +105,7 @@ impl Stores {
                 }
                 Ok(stores)
             }
-            StoreUrl::Cassandra(_) => {
+            StoreUrl::Cassandra(_) | StoreUrl::Postgres(_) => {
                 let by = (Arc::clone(clock), Arc::clone(ids));
                 let clusters = Clusters::open(urls, by, appends, shutdown.clone(), controls).await;
                 let clusters = clusters.map_err(Error::Cluster)?;
@@ -145,7 +160,7 @@ pub(crate) fn check_settings(urls: &Urls) -> Result<(), Error> {
     match (all.iter().find(|(_, url)| is_file(url)), all.iter().find(|(_, url)| !is_file(url))) {
         (Some((file, _)), Some((cluster, _))) => Err(Error::Mixed { file, cluster }),
         (_, None) => Ok(()),
-        (None, Some(_)) => pd_store::cassandra::check_files(&urls.cassandra).map_err(Error::ClusterFile),
+        (None, Some(_)) => pd_store::shared::check_files(urls).map_err(Error::ClusterFile),
     }
 }
 
@@ -156,14 +171,14 @@ fn end(reason: &str) {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is a cluster, and this works only on SQLite files")]
+#[error("`{0}` is a cluster, and this works only on SQLite files or on PostgreSQL")]
 pub struct NotAFile(String);
 
 /// The file of a journal store.
 pub(crate) fn journal_path(url: &StoreUrl, folder: &Path) -> Result<PathBuf, NotAFile> {
     match url {
         StoreUrl::Sqlite(path) => Ok(folder.join(path)),
-        StoreUrl::Cassandra(url) => Err(NotAFile(url.to_string())),
+        StoreUrl::Cassandra(_) | StoreUrl::Postgres(_) => Err(NotAFile(url.to_string())),
     }
 }
 

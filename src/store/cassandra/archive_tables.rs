@@ -1,28 +1,53 @@
-//! The archive's statements.
+//! The archive's documents and events: a statement for each row, and several statements at a time.
 
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use futures_util::stream::{self, StreamExt, TryStreamExt};
+use pd_domain::event::{DedupKey, EventAddress};
+use pd_domain::id::IncidentNumber;
+use pd_domain::incident::{ClosedIncident, StoredEvent};
+use scylla::response::PagingState;
 use scylla::statement::prepared::PreparedStatement;
+use uuid::Uuid;
 
-use crate::cassandra::{OpenError, Store};
+use super::{OpenError, Store};
+use crate::archive::facets::Facets;
+use crate::body::pack;
+use crate::journal::Error;
+use crate::shared::Namespace;
+use crate::shared::archive::{
+    ArchiveTables, DocumentKey, EventPosition, day, event_position, pack_document, unpack_document,
+    unpack_event,
+};
 
-#[derive(Debug)]
-pub(super) struct Statements {
-    pub(super) put: PreparedStatement,
-    pub(super) get: PreparedStatement,
-    pub(super) delete: PreparedStatement,
-    pub(super) put_key: PreparedStatement,
-    pub(super) keyed: PreparedStatement,
-    pub(super) delete_key: PreparedStatement,
-    pub(super) put_event: PreparedStatement,
-    pub(super) event: PreparedStatement,
-    pub(super) items: PreparedStatement,
-    pub(super) delete_event: PreparedStatement,
-    pub(super) put_day: PreparedStatement,
-    pub(super) day: PreparedStatement,
-    pub(super) delete_day: PreparedStatement,
+/// Concurrent statements.
+const AT_ONCE: usize = 16;
+/// Rows of a key that are read at a time.
+const KEYED_PAGE: i32 = 500;
+
+pub(crate) struct CassandraArchiveTables {
+    store: Arc<Store>,
+    namespace: Namespace,
+    put: PreparedStatement,
+    get: PreparedStatement,
+    delete: PreparedStatement,
+    put_key: PreparedStatement,
+    keyed: PreparedStatement,
+    delete_key: PreparedStatement,
+    put_event: PreparedStatement,
+    event: PreparedStatement,
+    items: PreparedStatement,
+    delete_event: PreparedStatement,
+    put_day: PreparedStatement,
+    day: PreparedStatement,
+    delete_day: PreparedStatement,
 }
 
-impl Statements {
-    pub(super) async fn prepare(store: &Store) -> Result<Self, OpenError> {
+impl CassandraArchiveTables {
+    pub(crate) async fn open(store: Arc<Store>, namespace: Namespace) -> Result<Self, OpenError> {
         let prepare = async |cql: &str| store.prepare(cql).await;
         let of_document = "WHERE put = ? AND number = ?";
         let of_entry = "WHERE shelf = ? AND door = ? AND seq = ?";
@@ -55,6 +80,129 @@ impl Statements {
                  AND seq = ? AND item = ?",
             )
             .await?,
+            namespace,
+            store,
         })
+    }
+}
+
+/// Runs the work for each item, [`AT_ONCE`] at a time.
+async fn for_each<T, R, F>(items: Vec<T>, work: impl FnMut(T) -> F) -> Result<Vec<R>, Error>
+where
+    F: Future<Output = Result<R, Error>>,
+{
+    stream::iter(items).map(work).buffer_unordered(AT_ONCE).try_collect().await
+}
+
+/// A key as it is stored: never empty.
+fn stored(key: &DedupKey) -> String {
+    format!("={key}")
+}
+
+#[async_trait]
+impl ArchiveTables for CassandraArchiveTables {
+    async fn put_documents(&self, put: Uuid, documents: &[(&Facets, &ClosedIncident)]) -> Result<(), Error> {
+        let writing = for_each((0..documents.len()).collect(), |at| async move {
+            let (facets, closed) = documents[at];
+            let (number, body) = (facets.number.get().cast_signed(), pack_document(closed)?);
+            for key in &facets.keys {
+                self.store.write(&self.put_key, (stored(key), number, put)).await?;
+            }
+            Ok(self.store.write(&self.put, (put, number, body)).await.map(drop)?)
+        });
+        writing.await.map(drop)
+    }
+
+    async fn document(&self, (put, number): DocumentKey) -> Result<Option<ClosedIncident>, Error> {
+        let answer = self.store.read(&self.get, (put, number.get().cast_signed())).await?;
+        answer.first::<(Vec<u8>,)>()?.map(|(body,)| unpack_document(number, &body)).transpose()
+    }
+
+    async fn delete_documents(&self, keys: Vec<DocumentKey>) -> Result<(), Error> {
+        let deleting = for_each(keys, |(put, number)| async move {
+            let Some(closed) = self.document((put, number)).await? else { return Ok(()) };
+            let number = number.get().cast_signed();
+            for key in Facets::of(&closed)?.keys {
+                self.store.write(&self.delete_key, (stored(&key), number, put)).await?;
+            }
+            Ok(self.store.write(&self.delete, (put, number)).await.map(drop)?)
+        });
+        deleting.await.map(drop)
+    }
+
+    async fn keyed(
+        &self,
+        key: &DedupKey,
+        max: usize,
+        is_current: &(dyn Fn(DocumentKey) -> bool + Sync),
+    ) -> Result<Vec<IncidentNumber>, Error> {
+        let (mut found, mut page) = (Vec::new(), PagingState::start());
+        loop {
+            let (answer, state) = self.store.page(&self.keyed, (stored(key),), KEYED_PAGE, page).await?;
+            for (number, put) in answer.rows::<(i64, Uuid)>()? {
+                if found.len() >= max {
+                    return Ok(found);
+                }
+                let number = IncidentNumber::new(number.cast_unsigned());
+                if is_current((put, number)) {
+                    found.push(number);
+                }
+            }
+            match state.into_paging_control_flow() {
+                ControlFlow::Break(()) => return Ok(found),
+                ControlFlow::Continue(next) => page = next,
+            }
+        }
+    }
+
+    async fn stored_events(&self, entries: BTreeSet<(Uuid, u64)>) -> Result<BTreeSet<EventAddress>, Error> {
+        let looking = for_each(entries.into_iter().collect(), |(door, seq)| async move {
+            let asked = (self.namespace.0, door, seq.cast_signed());
+            let rows: Vec<(i32,)> = self.store.read(&self.items, asked).await?.rows()?;
+            Ok(rows.into_iter().map(move |(item,)| EventAddress { door, seq, index: item.cast_unsigned() }))
+        });
+        Ok(looking.await?.into_iter().flatten().collect())
+    }
+
+    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
+        let writing = for_each(events, |event| async move {
+            let EventPosition { accepted_at, door, seq, item } = event_position(&event);
+            // The day first: an event that its day does not list would never expire.
+            let listed = (self.namespace.0, day(accepted_at), accepted_at, door, seq, item);
+            self.store.write(&self.put_day, listed).await?;
+            let row = (self.namespace.0, door, seq, item, accepted_at, pack(event.body.as_bytes()));
+            Ok(self.store.write(&self.put_event, row).await.map(drop)?)
+        });
+        writing.await.map(drop)
+    }
+
+    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
+        let asked = (self.namespace.0, address.door, address.seq.cast_signed(), address.index.cast_signed());
+        let row: Option<(i64, Vec<u8>)> = self.store.read(&self.event, asked).await?.first()?;
+        row.map(|(accepted_at, body)| unpack_event(address, accepted_at, &body)).transpose()
+    }
+
+    async fn events_of_day(
+        &self,
+        day: i32,
+        after: EventPosition,
+        before_ms: i64,
+        limit: i32,
+    ) -> Result<Vec<EventPosition>, Error> {
+        let asked =
+            (self.namespace.0, day, after.accepted_at, after.door, after.seq, after.item, before_ms, limit);
+        let rows: Vec<(i64, Uuid, i64, i32)> = self.store.read(&self.day, asked).await?.rows()?;
+        let position = |(accepted_at, door, seq, item)| EventPosition { accepted_at, door, seq, item };
+        Ok(rows.into_iter().map(position).collect())
+    }
+
+    async fn delete_events(&self, events: &[EventPosition]) -> Result<(), Error> {
+        let deleting =
+            for_each(events.to_vec(), |EventPosition { accepted_at, door, seq, item }| async move {
+                self.store.write(&self.delete_event, (self.namespace.0, door, seq, item)).await?;
+                let listed = (self.namespace.0, day(accepted_at), accepted_at, door, seq, item);
+                Ok(self.store.write(&self.delete_day, listed).await.map(drop)?)
+            });
+        deleting.await.map(drop)
     }
 }

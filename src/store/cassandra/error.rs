@@ -1,7 +1,5 @@
 //! Errors, and the one place that decides for each error of the driver whether the statement may have been done.
 
-use std::path::PathBuf;
-
 use scylla::errors::{DbError, ExecutionError, RequestAttemptError};
 
 /// Whether a failed statement may have been done.
@@ -25,9 +23,8 @@ pub struct Failure {
 
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// A file that the configuration names cannot be used.
-    #[error("cannot use {}: {reason}", path.display())]
-    File { path: PathBuf, reason: String },
+    #[error(transparent)]
+    File(#[from] crate::shared::FileError),
     /// No contact point answers, or they reject us.
     #[error("cannot reach {store}: {reason}")]
     Unreachable { store: String, reason: String },

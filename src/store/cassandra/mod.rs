@@ -6,10 +6,7 @@
 //!
 //! Public functions return boxed futures: a crate that awaited an `async fn` would compile the driver once more.
 
-#[path = "../shared/archive/mod.rs"]
-pub mod archive;
-#[path = "../body.rs"]
-mod body;
+mod archive_tables;
 mod budget;
 mod call;
 mod error;
@@ -28,12 +25,12 @@ mod session;
 mod statement;
 mod variants;
 
-pub(crate) use body::{pack, unpack};
+pub(crate) use archive_tables::CassandraArchiveTables;
 pub use error::{Failure, FailureKind, OpenError};
 pub use examine::{Examined, examine};
 pub use init::{Created, InitError, Replication, default_replication, init};
 pub use node::{Node, NodeInfo, Report, Risk};
 pub use open::Store;
-pub use presence::{Presence, ProcessReport};
-pub use session::{Access, check_files, connect};
+pub(crate) use presence::CassandraPresence;
+pub use session::{Access, connect};
 pub(crate) use statement::{Columns, column};

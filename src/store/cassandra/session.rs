@@ -1,14 +1,10 @@
 //! The driver's session, configured as a store needs it.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use pd_base::config::{Cassandra, CassandraUrl};
-use pd_base::encoding;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use scylla::client::PoolSize;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
@@ -18,6 +14,7 @@ use scylla::policies::retry::FallthroughRetryPolicy;
 
 use super::error::OpenError;
 use super::route::order;
+use crate::shared::{FileError, credentials};
 
 /// Consistency of every statement: a majority of all replicas, wherever they are.
 pub(super) const CONSISTENCY: Consistency = Consistency::Quorum;
@@ -63,8 +60,7 @@ pub fn connect(access: &Access) -> BoxFuture<'_, Result<Session, OpenError>> {
             .fetch_full_schema_metadata(false)
             .tls_context(tls(&access.cassandra)?);
         if let Some((user, file)) = &access.cassandra.login {
-            let password = encoding::read_file(file).map_err(|error| file_error(file, error))?;
-            builder = builder.user(user, password.trim());
+            builder = builder.user(user, credentials::password(file)?);
         }
         builder
             .build()
@@ -85,42 +81,8 @@ fn profile(datacenter: Option<&str>) -> ExecutionProfile {
         .build()
 }
 
-/// Reads the password and the certificates, as a connection would.
-pub fn check_files(cassandra: &Cassandra) -> Result<(), OpenError> {
-    if let Some((_, path)) = &cassandra.login {
-        pd_base::encoding::read_file(path).map_err(|error| file_error(path, error))?;
-    }
-    tls(cassandra).map(drop)
-}
-
-fn tls(cassandra: &Cassandra) -> Result<Option<Arc<rustls::ClientConfig>>, OpenError> {
-    let Some(ca) = &cassandra.ca else { return Ok(None) };
-    let mut roots = rustls::RootCertStore::empty();
-    for certificate in certificates(ca)? {
-        roots.add(certificate).map_err(|error| file_error(ca, error))?;
-    }
-    let config = rustls::ClientConfig::builder().with_root_certificates(roots);
-    let config = match &cassandra.identity {
-        None => config.with_no_client_auth(),
-        Some((cert, key)) => {
-            let chain = certificates(cert)?;
-            let private = PrivateKeyDer::from_pem_file(key).map_err(|error| file_error(key, error))?;
-            config.with_client_auth_cert(chain, private).map_err(|error| file_error(cert, error))?
-        }
-    };
-    Ok(Some(Arc::new(config)))
-}
-
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, OpenError> {
-    let found = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    match found.map_err(|error| file_error(path, error))? {
-        none if none.is_empty() => Err(file_error(path, "there is no certificate in it")),
-        some => Ok(some),
-    }
-}
-
-fn file_error(path: &Path, reason: impl ToString) -> OpenError {
-    OpenError::File { path: path.to_owned(), reason: reason.to_string() }
+fn tls(cassandra: &Cassandra) -> Result<Option<Arc<rustls::ClientConfig>>, FileError> {
+    cassandra.tls.ca.as_ref().map(|_| credentials::tls(&cassandra.tls).map(Arc::new)).transpose()
 }
 
 #[cfg(test)]

@@ -17,6 +17,9 @@ async fn on_each(case: impl AsyncFn(&dyn Archive)) {
     if let Some(cluster) = crate::cassandra::store().await {
         case(&crate::cassandra::archive(&cluster, crate::cassandra::namespace()).await).await;
     }
+    if let Some(database) = crate::postgres::database().await {
+        case(&crate::postgres::archive(&database).await).await;
+    }
 }
 
 async fn put(archive: &dyn Archive, incidents: &[Closed]) {

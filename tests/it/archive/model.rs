@@ -5,8 +5,8 @@ use pd_domain::user::Urgency;
 use pd_kit::archived::{Closed, at, event, key, service, user};
 use pd_kit::memory::archive::MemoryArchive;
 use pd_store::archive::{Archive, Filter, Sort, SortBy};
-use pd_store::cassandra::archive::CassandraArchive;
-use pd_store::cassandra::journal::Namespace;
+use pd_store::shared::archive::SharedArchive;
+use pd_store::shared::{Database, Namespace};
 use pd_store::sqlite::archive::SqliteArchive;
 use proptest::collection::vec;
 use proptest::option;
@@ -14,7 +14,7 @@ use proptest::prelude::*;
 use proptest::sample::subsequence;
 
 use super::open;
-use crate::cassandra::{self, OnCluster};
+use crate::cassandra;
 
 #[derive(Clone, Debug)]
 enum Step {
@@ -115,9 +115,20 @@ fn cassandra_answers_as_the_model() {
     let config = ProptestConfig { cases: 5, source_file: Some(file!()), ..ProptestConfig::default() };
     let mut runner = proptest::test_runner::TestRunner::new(config);
     let played = runner.run(&vec(step(), 1..15), |steps| {
-        let shelf = cassandra::namespace();
+        let database = Database::Cassandra(cluster.store.clone());
+        runtime.block_on(async { play(Shared::open(database, cassandra::namespace()).await, steps).await })
+    });
+    played.unwrap();
+}
+
+#[test]
+fn postgres_answers_as_the_model() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let config = ProptestConfig { cases: 20, source_file: Some(file!()), ..ProptestConfig::default() };
+    let played = proptest::test_runner::TestRunner::new(config).run(&vec(step(), 1..25), |steps| {
         runtime.block_on(async {
-            play(OnCassandra(cassandra::archive(&cluster, shelf).await, &cluster, shelf), steps).await
+            let Some(database) = crate::postgres::database().await else { return Ok(()) };
+            play(Shared::open(database, Namespace::ARCHIVE).await, steps).await
         })
     });
     played.unwrap();
@@ -143,16 +154,21 @@ impl TestedArchive for Sqlite {
     }
 }
 
-struct OnCassandra<'a>(CassandraArchive, &'a OnCluster, Namespace);
+struct Shared(SharedArchive, Database, Namespace);
 
-impl TestedArchive for OnCassandra<'_> {
+impl Shared {
+    async fn open(database: Database, namespace: Namespace) -> Self {
+        Self(database.archive(namespace).await.unwrap(), database, namespace)
+    }
+}
+
+impl TestedArchive for Shared {
     fn archive(&self) -> &dyn Archive {
         &self.0
     }
 
     async fn reopen(self) -> Self {
-        let Self(_, cluster, shelf) = self;
-        Self(cassandra::archive(cluster, shelf).await, cluster, shelf)
+        Self::open(self.1, self.2).await
     }
 }
 

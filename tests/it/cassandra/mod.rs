@@ -11,9 +11,9 @@ use pd_base::clock::SystemClock;
 use pd_base::config::{Cassandra, StoreUrl};
 use pd_base::ids::SystemIds;
 use pd_kit::cluster::{Datacenter, Shared, shared};
-use pd_store::cassandra::archive::CassandraArchive;
-use pd_store::cassandra::journal::{CassandraJournalStore, Namespace};
 use pd_store::cassandra::{Access, Store, connect, default_replication, init};
+use pd_store::shared::archive::SharedArchive;
+use pd_store::shared::{Database, Namespace, SharedJournals};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// A store on the cluster, with shared access to the cluster.
@@ -91,12 +91,12 @@ pub(crate) fn namespace() -> Namespace {
     Namespace(NEXT.fetch_add(1, Ordering::Relaxed))
 }
 
-pub(crate) async fn journal(store: &Arc<Store>, shelf: Namespace) -> CassandraJournalStore {
-    CassandraJournalStore::open(Arc::clone(store), shelf).await.unwrap()
+pub(crate) async fn journal(store: &Arc<Store>, shelf: Namespace) -> Arc<dyn SharedJournals> {
+    Database::Cassandra(Arc::clone(store)).journals(shelf).await.unwrap()
 }
 
-pub(crate) async fn archive(store: &Arc<Store>, shelf: Namespace) -> CassandraArchive {
-    CassandraArchive::open(Arc::clone(store), shelf).await.unwrap()
+pub(crate) async fn archive(store: &Arc<Store>, shelf: Namespace) -> SharedArchive {
+    Database::Cassandra(Arc::clone(store)).archive(shelf).await.unwrap()
 }
 
 /// Another session on the same keyspace, as in another process.

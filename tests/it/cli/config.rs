@@ -55,9 +55,9 @@ fn every_mistake_is_named_with_its_place() {
       expected both `cert` and `key`, the paths of PEM files, or `acme`
 
     10-store.toml:2:11: `default` is "postgres://db"
-      expected "sqlite:PATH", where a relative path starts at the data directory, or "cassandra://HOST,HOST/KEYSPACE?dc=DATACENTER"
+      expected "postgres://USER@HOST[:PORT],HOST/DATABASE"
     10-store.toml:3:11: `archive` is "sqlite:"
-      expected "sqlite:PATH", where a relative path starts at the data directory, or "cassandra://HOST,HOST/KEYSPACE?dc=DATACENTER"
+      expected "sqlite:PATH", where a relative path starts at the data directory, "postgres://USER@HOST,HOST/DATABASE" or "cassandra://HOST,HOST/KEYSPACE?dc=DATACENTER"
 
     11-relays.toml:2:23: `relays` is "mail.example.com"
       expected "smtp://HOST:PORT", "smtp+starttls://HOST:PORT" or "smtps://HOST:PORT"

@@ -2,5 +2,5 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod cleanup;
-mod secure;
+pub(crate) mod secure;
 mod tests;

@@ -16,23 +16,25 @@ const INCIDENT_TIMEOUT: Duration = Duration::from_secs(60);
 const ADMIN: (&str, &str) = ("cassandra", "cassandra");
 
 /// A certificate authority.
-struct Authority(CertifiedIssuer<'static, KeyPair>);
+pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let mut wanted = CertificateParams::default();
+        // With the name of what it signs, OpenSSL would take that for self-signed.
+        wanted.distinguished_name.push(rcgen::DnType::CommonName, "authority");
         wanted.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         Self(CertifiedIssuer::self_signed(wanted, KeyPair::generate().unwrap()).unwrap())
     }
 
     /// A new certificate and its key, as PEM.
-    fn sign(&self, name: &str) -> (String, String) {
+    pub(crate) fn sign(&self, name: &str) -> (String, String) {
         let key = KeyPair::generate().unwrap();
         let wanted = CertificateParams::new(vec![name.to_owned()]).unwrap();
         (wanted.signed_by(&key, &self.0).unwrap().pem(), key.serialize_pem())
     }
 
-    fn pem(&self) -> String {
+    pub(crate) fn pem(&self) -> String {
         self.0.pem()
     }
 }

@@ -18,13 +18,13 @@ const FREE_DISK: &str = "[limits]\nfree_disk = \"8MiB\"\n";
 const LIMIT: Duration = Duration::from_secs(60);
 
 /// A small file system in memory, unmounted when dropped.
-struct Disk {
+pub(crate) struct Disk {
     parent: tempfile::TempDir,
 }
 
 impl Disk {
     /// `None`, after a line on standard error, where mounting is not permitted. In CI it must be.
-    fn mount(test: &str) -> Option<Self> {
+    pub(crate) fn mount(test: &str) -> Option<Self> {
         let disk = Self { parent: tempfile::Builder::new().prefix("pd-disk").tempdir().unwrap() };
         fs::create_dir(disk.path()).unwrap();
         let output = Command::new("mount")
@@ -45,7 +45,7 @@ impl Disk {
         }
     }
 
-    fn path(&self) -> PathBuf {
+    pub(crate) fn path(&self) -> PathBuf {
         self.parent.path().join("disk")
     }
 
@@ -55,7 +55,7 @@ impl Disk {
     }
 
     /// Writes until the disk is full.
-    fn fill(&self) {
+    pub(crate) fn fill(&self) {
         let chunk = vec![b'.'; 64 << 10];
         let mut bytes = Vec::new();
         while fs::write(self.ballast(), &bytes).is_ok() {
@@ -63,7 +63,7 @@ impl Disk {
         }
     }
 
-    fn free_space(&self) {
+    pub(crate) fn free_space(&self) {
         fs::remove_file(self.ballast()).unwrap();
     }
 

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod cuts;
-mod disk;
+pub(crate) mod disk;
 mod fixture;
 mod kills;
 mod promises;

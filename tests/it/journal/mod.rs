@@ -8,7 +8,7 @@ mod model;
 mod sqlite;
 mod start_later;
 mod store_marker;
-mod stores;
+pub(crate) mod stores;
 mod suite;
 
 /// Runs every case of the suite on every store.
@@ -29,6 +29,18 @@ macro_rules! conformance {
             $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
             async fn $plain() {
                 let Some(store) = super::stores::cassandra().await else { return };
+                super::suite::$plain(&store).await;
+            })*
+        }
+        mod on_postgres {
+            $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            async fn $case() {
+                let Some(store) = super::stores::postgres().await else { return };
+                super::suite::$case(&store).await;
+            })*
+            $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            async fn $plain() {
+                let Some(store) = super::stores::postgres().await else { return };
                 super::suite::$plain(&store).await;
             })*
         }

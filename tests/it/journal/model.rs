@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pd_base::time::Timestamp;
-use pd_store::cassandra::journal::Namespace;
 use pd_store::journal::{
     AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq, Snapshot,
 };
+use pd_store::shared::{Database, Namespace};
 use pd_store::sqlite::journal::Options;
 use proptest::prelude::*;
 use uuid::Uuid;
 
 use super::stores::{entry, journal_name, memory, memory_with_faults, noise, open, retrying};
-use crate::cassandra::{self, OnCluster};
+use crate::cassandra;
 
 /// One operation. Slots are relative to the journal's present end, so that most of them are valid.
 #[derive(Clone, Debug)]
@@ -222,27 +222,26 @@ impl TestedStore for Sqlite {
     }
 }
 
-/// Journals on the cluster. Reopening one clears its caches.
-struct OnCassandra<'a> {
-    cluster: &'a OnCluster,
-    shelf: Namespace,
+/// Journals of a shared store. Reopening them clears their caches.
+struct Shared {
+    database: Database,
+    namespace: Namespace,
     journal: Arc<dyn JournalStore>,
 }
 
-impl<'a> OnCassandra<'a> {
-    async fn new(cluster: &'a OnCluster) -> Self {
-        let shelf = cassandra::namespace();
-        Self { cluster, shelf, journal: retrying(cassandra::journal(cluster, shelf).await) }
+impl Shared {
+    async fn new(database: Database, namespace: Namespace) -> Self {
+        Self { journal: retrying(database.journals(namespace).await.unwrap()), database, namespace }
     }
 }
 
-impl TestedStore for OnCassandra<'_> {
+impl TestedStore for Shared {
     fn journal(&self) -> &Arc<dyn JournalStore> {
         &self.journal
     }
 
     async fn reopen(&mut self) {
-        self.journal = retrying(cassandra::journal(self.cluster, self.shelf).await);
+        *self = Self::new(self.database.clone(), self.namespace).await;
     }
 }
 
@@ -400,7 +399,33 @@ fn cassandra_does_what_the_model_does() {
     };
     let mut runner = proptest::test_runner::TestRunner::new(config);
     let done = runner.run(&proptest::collection::vec((0..2usize, step()), 1..16), |steps| {
-        runtime.block_on(async { compare(OnCassandra::new(&cluster).await, steps, Duration::ZERO).await });
+        runtime.block_on(async {
+            compare(
+                Shared::new(Database::Cassandra(cluster.store.clone()), cassandra::namespace()).await,
+                steps,
+                Duration::ZERO,
+            )
+            .await
+        });
+        Ok(())
+    });
+    done.unwrap();
+}
+
+#[test]
+fn postgres_does_what_the_model_does() {
+    let config = ProptestConfig {
+        cases: 6,
+        source_file: Some(file!()),
+        max_shrink_iters: 8,
+        ..ProptestConfig::default()
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let done = proptest::test_runner::TestRunner::new(config).run(&steps(), |steps| {
+        runtime.block_on(async {
+            let Some(database) = crate::postgres::database().await else { return };
+            compare(Shared::new(database, Namespace::JOURNALS).await, steps, Duration::ZERO).await;
+        });
         Ok(())
     });
     done.unwrap();

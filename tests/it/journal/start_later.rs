@@ -12,12 +12,11 @@ use crate::cassandra::{another_session, journal, namespace, store};
 
 const FIRST: u64 = 3 * SEGMENT_SLOTS;
 
-async fn check<J: JournalStore>(
-    store: &Arc<J>,
+async fn check(
+    of: Arc<dyn JournalStore>,
     begin: impl AsyncFn(&JournalName, u64) -> Result<(), Error>,
     again: impl AsyncFnOnce() -> Arc<dyn JournalStore>,
 ) {
-    let of = Arc::clone(store) as Arc<dyn JournalStore>;
     let name = journal_name("door/7/events");
     let is_invalid = |what: &str, answer: Result<(), Error>| {
         assert!(matches!(answer, Err(Error::Invalid(_))), "{what}: {answer:?}");
@@ -75,7 +74,7 @@ async fn a_journal_in_a_file_may_begin_later() {
     let path = folder.path().join("pd.db");
     let store = Arc::new(open(&path, Options::default()));
     let begin = async |log: &JournalName, first| store.begin_at(log, Seq(first)).await;
-    check(&store, begin, async || {
+    check(store.clone(), begin, async || {
         let copy = folder.path().join("copy.db");
         pd_store::sqlite::journal::copy_file(&path, &copy).unwrap();
         let reopened: SqliteStore = open(&copy, Options::default());
@@ -88,10 +87,19 @@ async fn a_journal_in_a_file_may_begin_later() {
 async fn a_journal_on_a_cluster_may_begin_later() {
     let Some(cluster) = store().await else { return };
     let shelf = namespace();
-    let of = Arc::new(journal(&cluster, shelf).await);
+    let of = journal(&cluster, shelf).await;
     let begin = async |log: &JournalName, first| of.begin_at(log, Seq(first)).await;
-    check(&of, begin, async || {
-        Arc::new(journal(&another_session(&cluster).await, shelf).await) as Arc<dyn JournalStore>
+    check(of.clone(), begin, async || {
+        journal(&another_session(&cluster).await, shelf).await as Arc<dyn JournalStore>
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_journal_on_postgres_may_begin_later() {
+    let Some(database) = crate::postgres::database().await else { return };
+    let of = crate::postgres::journals(&database).await;
+    let begin = async |log: &JournalName, first| of.begin_at(log, Seq(first)).await;
+    check(of.clone(), begin, async || crate::postgres::journals(&database).await as Arc<dyn JournalStore>)
+        .await;
 }

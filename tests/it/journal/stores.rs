@@ -9,10 +9,10 @@ use bytes::Bytes;
 use pd_base::clock::{Clock, SharedClock, SystemClock};
 use pd_base::time::Timestamp;
 use pd_kit::memory::journal::{Fault, FaultPlan, MemoryStore, Op, SeededFaults};
-use pd_store::cassandra::journal::CassandraJournalStore;
 use pd_store::journal::{
     AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot,
 };
+use pd_store::shared::SharedJournals;
 use pd_store::sqlite::journal::{Options, SqliteStore};
 use tempfile::TempDir;
 use uuid::Uuid;
@@ -51,8 +51,14 @@ pub(crate) async fn cassandra() -> Option<Store> {
     Some(Store { journal, _folder: None, _cluster: Some(cluster) })
 }
 
+/// A store on PostgreSQL; `None` if that is not installed.
+pub(crate) async fn postgres() -> Option<Store> {
+    let journal = retrying(crate::postgres::journals(&crate::postgres::database().await?).await);
+    Some(Store { journal, _folder: None, _cluster: None })
+}
+
 /// A store that repeats each operation until its outcome is known: a busy machine may exceed the server's timeouts.
-pub(crate) fn retrying(journal: CassandraJournalStore) -> Arc<dyn JournalStore> {
+pub(crate) fn retrying(journal: Arc<dyn SharedJournals>) -> Arc<dyn JournalStore> {
     Arc::new(Retrying(journal))
 }
 
@@ -69,13 +75,13 @@ pub(crate) fn memory_with_faults(seed: u64) -> Store {
         fault => fault,
     };
     let store = MemoryStore::with_faults(without_gaps, paused_clock());
-    Store { journal: Arc::new(Retrying(store.handle(0))), _folder: None, _cluster: None }
+    Store { journal: Arc::new(Retrying(Arc::new(store.handle(0)))), _folder: None, _cluster: None }
 }
 
 /// Repeats failed operations until they succeed, which is all that a caller has to do about unknown outcomes.
-struct Retrying<J>(J);
+struct Retrying(Arc<dyn JournalStore>);
 
-impl<J> Retrying<J> {
+impl Retrying {
     async fn retry<T, F: Future<Output = Result<T, Error>>>(again: impl Fn() -> F) -> Result<T, Error> {
         for _ in 0..100 {
             match again().await {
@@ -88,7 +94,7 @@ impl<J> Retrying<J> {
 }
 
 #[async_trait]
-impl<J: JournalStore> JournalStore for Retrying<J> {
+impl JournalStore for Retrying {
     async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
         Self::retry(|| self.0.append(log, at, entry.clone())).await
     }

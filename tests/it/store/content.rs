@@ -6,17 +6,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use pd_base::clock::{SharedClock, SystemClock};
-use pd_base::config::{Cassandra, StoreUrl, Stores};
+use pd_base::config::{StoreUrl, Stores};
+use pd_base::ids::SystemIds;
 use pd_base::time::Timestamp;
 use pd_domain::event::EventAddress;
 use pd_domain::incident::{ClosedIncident, StoredEvent};
 use pd_kit::archived::{Closed, event};
 use pd_store::archive::{Archive, Filter, Sort};
-use pd_store::cassandra::archive::CassandraArchive;
-use pd_store::cassandra::journal::{CassandraJournalStore, Namespace};
 use pd_store::journal::{
     AppendResult, Entry, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq, Snapshot,
 };
+use pd_store::shared::{Database, Namespace};
 use pd_store::sqlite::archive::SqliteArchive;
 use pd_store::sqlite::journal::{Options, SqliteStore};
 use sha2::{Digest as _, Sha256};
@@ -28,7 +28,7 @@ use crate::purge::fixture::Fixture;
 pub(super) const LONG: u64 = 2 * SEGMENT_SLOTS + 40;
 
 pub(super) fn stores(url: &str) -> Stores {
-    Stores::from_default(url.parse().unwrap(), Cassandra::default())
+    Stores::from_default(url.parse().unwrap())
 }
 
 pub(super) fn log(name: &str) -> JournalName {
@@ -192,10 +192,11 @@ pub(super) async fn in_files(data: &Path, default: &str) -> Content {
 }
 
 pub(super) async fn on_cluster(url: &StoreUrl) -> Content {
-    let store = crate::cassandra::open(&crate::cassandra::access(&url.to_string())).await.unwrap();
-    let journal = CassandraJournalStore::open(Arc::clone(&store), Namespace::JOURNALS).await.unwrap();
-    let archive = CassandraArchive::open(store, Namespace::ARCHIVE).await.unwrap();
-    read_stores(&[Arc::new(journal) as Arc<dyn JournalStore>], &archive).await
+    let database =
+        Database::open(url, &Stores::from_default(url.clone()), clock(), Arc::new(SystemIds)).await.unwrap();
+    let journals = database.journals(Namespace::JOURNALS).await.unwrap();
+    read_stores(&[journals as Arc<dyn JournalStore>], &database.archive(Namespace::ARCHIVE).await.unwrap())
+        .await
 }
 
 impl Content {

@@ -66,6 +66,22 @@ fn open(data: &Path, file: &str) -> SqliteStore {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_installation_moves_to_postgres_and_back() {
+    let Some(server) = pd_kit::postgres::shared() else { return };
+    let (data, url) = (tempfile::tempdir().unwrap(), server.new_url());
+    let data = data.path();
+    create_installation(data).await;
+    crate::postgres::create(&url).await;
+    let before = in_files(data, "pd").await;
+    let there = new_move(&stores("sqlite:pd.db"), &stores(&url), data);
+    assert!(run_until(&there, |progress| progress.done >= 300).await.is_none());
+    run(&there).await.unwrap();
+    assert_eq!(on_cluster(&there.to.incidents).await, before);
+    run(&new_move(&there.to, &stores("sqlite:back.db"), data)).await.unwrap();
+    assert_eq!(in_files(data, "back").await, before);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_installation_moves_to_the_cluster_and_back() {
     let Some(cluster) = shared() else { return };
     let data = tempfile::tempdir().unwrap();

@@ -9,7 +9,6 @@ use serde_json::Value;
 
 use super::installation::Installation;
 use super::load_senders::Sent;
-use super::scenario::Failure;
 use crate::rig::poll;
 
 /// How long it may take until everything is processed after the load.
@@ -30,9 +29,17 @@ pub(super) struct Times {
     pub(super) stopped: Timestamp,
 }
 
+/// What a failure does to the store.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Impact {
+    StaysUp,
+    /// It takes no appends until the failure is repaired.
+    Outage,
+}
+
 /// The figures of one run.
 pub struct Figures {
-    failure: Failure,
+    name: &'static str,
     sent: usize,
     accepted: usize,
     /// Keys of accepted events without an incident.
@@ -54,6 +61,8 @@ pub struct Figures {
     invalid_refusals: usize,
     accept_p999: Duration,
     accept_max: Duration,
+    /// The longest time in which no server accepted an event.
+    longest_without_intake: Duration,
     /// The longest time without any webhook.
     longest_gap: Duration,
     page_max: Duration,
@@ -65,7 +74,7 @@ impl Figures {
     /// Waits until everything is processed, and collects the figures. `down` is a server that failed.
     pub(super) fn collect(
         installation: &Installation,
-        failure: Failure,
+        (name, impact): (&'static str, Impact),
         sent: &[Sent],
         down: Option<usize>,
         times: &Times,
@@ -100,7 +109,7 @@ impl Figures {
         repeated
             .extend(installation.mail.counts().into_iter().filter(|(_, count)| *count > 1).map(|(id, _)| id));
         Self {
-            failure,
+            name,
             sent: sent.len(),
             accepted: sent.iter().filter(|sent| sent.accepted()).count(),
             lost: missing(&|key| incidents.contains_key(key)),
@@ -119,9 +128,13 @@ impl Figures {
             invalid_refusals: refused.iter().filter(rude).count(),
             accept_p999: quantile(&latencies, 0.999),
             accept_max: latencies.last().copied().unwrap_or_default(),
-            longest_gap: told.longest_gap(times),
+            longest_without_intake: longest_gap(
+                sent.iter().filter(|sent| sent.accepted()).map(Sent::answered_at),
+                times,
+            ),
+            longest_gap: longest_gap(told.first.values().copied(), times),
             page_max: accepted.iter().filter_map(page).max().unwrap_or_default(),
-            recovered: failure.ends_quorum().then(|| recovered(sent, installation.servers.len(), times)),
+            recovered: (impact == Impact::Outage).then(|| recovered(sent, installation.servers.len(), times)),
         }
     }
 
@@ -184,8 +197,8 @@ impl fmt::Display for Figures {
             f,
             "{}: {} sent, {} accepted, {} lost, {} with several incidents, {} without a notification, {} mails and {} \
              webhooks, {} repeated, {} again with the same id; {} refused ({} after 5 s, {} not by 503 and Retry-After); \
-             accepts p99.9 {}, worst {}; longest without a page {}, latest page {}",
-            self.failure.name(),
+             accepts p99.9 {}, worst {}; longest without intake {}, without a page {}, latest page {}",
+            self.name,
             self.sent,
             self.accepted,
             self.lost.len(),
@@ -200,6 +213,7 @@ impl fmt::Display for Figures {
             self.invalid_refusals,
             seconds(self.accept_p999),
             seconds(self.accept_max),
+            seconds(self.longest_without_intake),
             seconds(self.longest_gap),
             seconds(self.page_max),
         )?;
@@ -284,13 +298,12 @@ impl WebhookResults {
         told.several_ids = ids.into_iter().filter(|(_, ids)| ids.len() > 1).map(|(key, _)| key).collect();
         told
     }
+}
 
-    /// The longest time without a new webhook while events arrived.
-    fn longest_gap(&self, times: &Times) -> Duration {
-        let mut at: Vec<Timestamp> =
-            self.first.values().copied().filter(|at| (times.broken..times.stopped).contains(at)).collect();
-        at.extend([times.broken, times.stopped]);
-        at.sort_unstable();
-        at.windows(2).map(|two| two[1].since(two[0])).max().unwrap_or_default()
-    }
+/// The longest time without one of these moments, from the failure until the end of the load.
+fn longest_gap(moments: impl Iterator<Item = Timestamp>, times: &Times) -> Duration {
+    let mut at: Vec<Timestamp> = moments.filter(|at| (times.broken..times.stopped).contains(at)).collect();
+    at.extend([times.broken, times.stopped]);
+    at.sort_unstable();
+    at.windows(2).map(|two| two[1].since(two[0])).max().unwrap_or_default()
 }

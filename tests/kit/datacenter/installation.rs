@@ -22,7 +22,8 @@ pub struct Installation {
     /// In the order of the datacenters.
     pub servers: Vec<Rig>,
     pub mail: smtp::Server,
-    pub(super) hook: http::Server,
+    pub hook: http::Server,
+    /// Empty on PostgreSQL.
     pub keyspace: String,
 }
 
@@ -68,11 +69,24 @@ impl Installation {
             rig
         };
         let servers: Vec<_> = homes.iter().map(prepared).collect();
-        let mut installation = Self { servers, mail, hook, keyspace };
-        installation.bootstrap();
-        installation.create_users(mailed);
-        installation.wait_ready();
-        installation
+        Self { servers, mail, hook, keyspace }.set_up(mailed)
+    }
+
+    /// Two servers on an empty schema of PostgreSQL, with more lines of configuration.
+    pub fn on_postgres(url: &str, more: &str) -> Self {
+        let (mail, hook) = (smtp::Server::start(), http::Server::start());
+        let prepared =
+            |home| Rig::prepare(&(configuration(home, &format!("default = \"{url}\""), &mail) + more));
+        let servers = vec![prepared(Datacenter::One), prepared(Datacenter::Two)];
+        servers[0].ok(&["store", "init", url]);
+        Self { servers, mail, hook, keyspace: String::new() }.set_up(EMAIL_USERS)
+    }
+
+    fn set_up(mut self, mailed: usize) -> Self {
+        self.bootstrap();
+        self.create_users(mailed);
+        self.wait_ready();
+        self
     }
 
     /// The first server creates the installation; the others get a copy of its key.

@@ -8,6 +8,7 @@ mod drills;
 mod figures;
 pub mod installation;
 mod load_senders;
+pub mod on_postgres;
 mod replay;
 mod scenario;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
 
-use super::figures::{Figures, Times};
+use super::figures::{Figures, Impact, Times};
 use super::installation::Installation;
 use super::load_senders::LoadSenders;
 use crate::cluster::cql::{self, Consistency};
@@ -88,9 +88,8 @@ impl Failure {
         }
     }
 
-    /// Whether there is no quorum during the failure.
-    pub(super) fn ends_quorum(self) -> bool {
-        matches!(self, Self::QuorumKilled | Self::QuorumFrozen)
+    fn impact(self) -> Impact {
+        if matches!(self, Self::QuorumKilled | Self::QuorumFrozen) { Impact::Outage } else { Impact::StaysUp }
     }
 
     /// Whether it needs a network that can drop packets.
@@ -137,7 +136,13 @@ pub fn run(cluster: &Cluster, installation: &mut Installation, failure: Failure,
     cluster.start_nodes(&NODES.collect::<Vec<_>>());
     cluster.wait_until_whole(RECOVERY_TIMEOUT);
     let lost = failure.affects_server().then_some(worker);
-    Figures::collect(course.installation, failure, &sent, lost, &Times { began, broken, mended, stopped })
+    Figures::collect(
+        course.installation,
+        (failure.name(), failure.impact()),
+        &sent,
+        lost,
+        &Times { began, broken, mended, stopped },
+    )
 }
 
 impl Scenario<'_> {

@@ -272,7 +272,10 @@ fn stage(stage: &Stage) -> Option<Finding> {
 fn store(store: &Store) -> Finding {
     let name = format!("{} at {}", store.name, store.url);
     if let Some(error) = &store.error {
-        return Finding::fail("store", format!("{name}: {error}"), "check the disk or the cluster");
+        return Finding::fail("store", format!("{name}: {error}"), "check the disk or the database");
+    }
+    if let Some(risk) = &store.risk {
+        return Finding::fail("store", format!("{name}: {risk}"), "`pd store check` shows each host");
     }
     let down: Vec<&str> =
         store.nodes.iter().filter(|node| !node.up).map(|node| node.address.as_str()).collect();

@@ -14,7 +14,9 @@ const SILENT: Duration = Duration::from_secs(60);
 pub(super) fn nodes_line(store: &Store) -> String {
     let nodes = &store.nodes;
     if nodes.is_empty() {
-        return String::new();
+        let primary = store.primary.as_ref().map(|host| format!("; primary {}", escape(host)));
+        let risk = store.risk.as_ref().map(|risk| Tone::Bad.paint(&format!("; {}", escape(risk))));
+        return primary.into_iter().chain(risk).collect();
     }
     let down: Vec<String> = nodes
         .iter()

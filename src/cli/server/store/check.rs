@@ -15,7 +15,8 @@ Examples:
 
 /// Check stores
 ///
-/// Of a cluster: releases, replication, schema, clocks, commit logs, Paxos variant, the time of an append from here,
+/// Of PostgreSQL: each host, what its replication survives, its clock, and the time of an append from here.
+/// Of Cassandra: releases, replication, schema, clocks, commit logs, Paxos variant, the time of an append from here,
 /// and how many more nodes may be lost. Of a file: integrity and free space. The server may run meanwhile. The exit
 /// code is 1 if a store must not be relied on.
 #[derive(Debug, clap::Args)]

@@ -9,6 +9,9 @@ use crate::session::Session;
 
 const EXAMPLES: &str = "\
 Examples:
+  From files to PostgreSQL, after `pd store init`:
+  $ pd store copy sqlite:pd.db postgres://pd@db1,db2/pd --data /var/lib/pd
+
   From a file to a cluster, whose keyspace `pd store init` has created:
   $ pd store copy sqlite:pd.db 'cassandra://10.0.0.1,10.0.1.1/pd?dc=dc1' --data /var/lib/pd
 

@@ -1,10 +1,12 @@
-//! `pd store init`: creates keyspaces.
+//! `pd store init`: creates the tables of shared stores.
+
+use std::path::PathBuf;
 
 use pd_base::config::StoreUrl;
 use pd_server::offline::{self, InitResult};
 use pd_store::cassandra::Replication;
 
-use crate::error::Exit;
+use crate::error::{CliError, Exit};
 use crate::server::serve::InstallationArgs;
 use crate::session::Session;
 
@@ -13,28 +15,42 @@ Examples:
   All configured stores:
   $ pd store init --config /etc/pd/pd.toml
 
+  One database:
+  $ pd store init postgres://pd@localhost/pd
+
   One keyspace, with the replicas that you want:
   $ pd store init cassandra://10.0.0.1,10.0.1.1/pd --replication dc1=2,dc2=2,dc3=1";
 
-/// Create the keyspace and the tables of a cluster
+/// Create the tables on PostgreSQL or Cassandra
 ///
-/// Without --replication, five replicas (or one for each node, if there are fewer) are spread over the cluster's
-/// datacenters. Existing tables stay; a keyspace that differs is not changed.
+/// On PostgreSQL they are in the schema `pd`, or the one that the URL names. On Cassandra, without --replication, five
+/// replicas (or one for each node, if there are fewer) are spread over the cluster's datacenters. Existing tables stay; a
+/// keyspace that differs is not changed.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Args {
     /// Store to set up [default: all configured stores]
     #[arg(value_name = "URL")]
     store: Option<StoreUrl>,
-    /// Number of replicas in each datacenter
+    /// Number of replicas in each datacenter of Cassandra
     #[arg(long, value_name = "DC=N,...")]
     replication: Option<Replication>,
+    /// Also copy this key file into the data directory: all servers of an installation need the same
+    #[arg(long, value_name = "FILE")]
+    key_file: Option<PathBuf>,
     #[command(flatten)]
     place: InstallationArgs,
 }
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let stores = super::stores(&args.place, args.store)?;
+    if args.replication.is_some() && !stores.has_cassandra() && stores.are_shared() {
+        let cure = "for PostgreSQL, declare `replication` in [store.postgres]";
+        anyhow::bail!(CliError::usage("--replication is for Cassandra", cure));
+    }
+    if let Some(key_file) = &args.key_file {
+        offline::install_key(&args.place.installation(session)?, key_file)?;
+    }
     let done = offline::init(&stores, args.replication.as_ref()).await?;
     if session.out.is_text() {
         let lines: Vec<String> = done.iter().map(line).collect();
@@ -48,11 +64,14 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
 fn line(done: &InitResult) -> String {
     let store = &done.store;
     match &done.replication {
-        None => format!("{store}: a file, which `pd serve` creates"),
+        None if matches!(store.parse(), Ok(StoreUrl::Sqlite(_))) => {
+            format!("{store}: a file, which `pd serve` creates")
+        }
         Some(replication) if done.keyspace => {
             format!("{store}: created the keyspace ({replication}) and {} tables", done.tables.len())
         }
-        Some(_) if done.tables.is_empty() => format!("{store}: already complete"),
+        _ if done.tables.is_empty() => format!("{store}: already complete"),
+        None => format!("{store}: created {} tables", done.tables.len()),
         Some(_) => format!("{store}: created the missing tables {}", done.tables.join(", ")),
     }
 }

@@ -102,6 +102,13 @@ pub fn dry_run_configuration(state: &State, by: Agent, wanted: &[Desired], now: 
     ConfigDryRun { state: draft.finish().state, results: verdicts }
 }
 
+/// The facts that begin an epoch, without any that a timer would add.
+pub fn start_epoch(state: &State, now: Timestamp) -> Vec<Fact> {
+    let mut draft = Draft::new(state, now);
+    door::start_epoch(&mut draft);
+    draft.finish().facts
+}
+
 /// Decides a batch at `now`: the inputs in order, then due timers, then who is paged and which events are published.
 /// Processes at most [`TIMERS_MAX`] timers: call it again while [`State::next_due`] is not after `now`.
 ///

@@ -2,28 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
-use bytes::Bytes;
-use pd_base::clock::{Clock, SystemClock};
+use pd_base::clock::SystemClock;
 use pd_base::config::{Cassandra, CassandraUrl, CommitlogSync};
-use pd_base::ids::{Ids as _, SystemIds};
-use pd_domain::notify::limits::CLOCK_SKEW_MAX;
-use pd_store::cassandra::journal::{CassandraJournalStore, Namespace};
+use pd_base::ids::SystemIds;
 use pd_store::cassandra::{Access, Examined, Node, Report, Store, examine};
-use pd_store::journal::{
-    AppendResult, Entry, JournalName, JournalStore as _, Seq, StoreUnusable, find_unusable,
-};
+use pd_store::shared::Database;
 use serde_json::json;
 
-use super::{CheckStatus, Error, StoreChecks};
-
-/// Number of measured appends.
-const APPENDS: u64 = 20;
-/// Size of a measured append: about a batch of one event.
-const BODY_BYTES: usize = 1 << 10;
-/// A longer median is a warning.
-const SLOW_APPEND: Duration = Duration::from_secs(1);
+use super::{CheckStatus, StoreChecks, appends, clock_verdict, describe_offset};
 
 pub(super) async fn check(
     found: &mut StoreChecks,
@@ -132,84 +119,17 @@ fn replication(found: &mut StoreChecks, report: &Report) {
 
 fn clocks(found: &mut StoreChecks, report: &Report) {
     let (Some(skew), Some(ahead)) = (report.skew_ms(), report.ahead_ms()) else { return };
-    let bound = i64::try_from(CLOCK_SKEW_MAX.as_millis()).unwrap_or(i64::MAX);
-    let verdict = |off: i64| if off.abs() > bound { CheckStatus::Bad } else { CheckStatus::Ok };
     let result = format!("the nodes' clocks are within {skew} ms of each other");
-    found.add("skew", verdict(skew), result, json!({ "skew_ms": skew }));
-    let result = format!(
-        "the median of the nodes' clocks is {} ms {} this machine's",
-        ahead.abs(),
-        match ahead {
-            ..0 => "behind",
-            _ => "ahead of",
-        }
-    );
-    found.add("clock", verdict(ahead), result, json!({ "ahead_ms": ahead }));
+    found.add("skew", clock_verdict(skew), result, json!({ "skew_ms": skew }));
+    let result = format!("the median of the nodes' clocks is {}", describe_offset(ahead));
+    found.add("clock", clock_verdict(ahead), result, json!({ "ahead_ms": ahead }));
 }
 
-/// Measures appends to a temporary journal. `commitlog_sync` is not enforced here: the check of each node reports it.
+/// `commitlog_sync` is not enforced here: the check of each node reports it.
 async fn append(found: &mut StoreChecks, mut access: Access) {
     access.cassandra.commitlog_sync = CommitlogSync::Any;
-    let measured = async {
-        let store = Store::open(&access, Arc::new(SystemClock::new()), Arc::new(SystemIds)).await?;
-        let marks = CassandraJournalStore::open(Arc::clone(&store), Namespace::JOURNALS).await?;
-        let refused = find_unusable(&marks).await?;
-        let journal = CassandraJournalStore::open(store, Namespace::SCRATCH).await?;
-        Ok::<_, Error>((refused, measure(&journal).await?))
-    };
-    let (refused, mut times) = match measured.await {
-        Ok(measured) => measured,
-        Err(error) => return found.add("append", CheckStatus::Bad, error.to_string(), json!({})),
-    };
-    times.sort_unstable();
-    let ms = |time: Duration| (time.as_secs_f64() * 10_000.0).round() / 10.0;
-    let median = times.get(times.len() / 2).copied().unwrap_or_default();
-    let slowest = times.last().copied().unwrap_or_default();
-    let verdict = if median > SLOW_APPEND { CheckStatus::Warning } else { CheckStatus::Ok };
-    let result = format!(
-        "a conditional append from here takes {} ms, the slowest of {} took {} ms",
-        ms(median),
-        times.len(),
-        ms(slowest)
-    );
-    found.add("append", verdict, result, json!({ "median_ms": ms(median), "slowest_ms": ms(slowest) }));
-    if let Some(refused) = refused {
-        let verdict = match refused {
-            StoreUnusable::Moved(_) => CheckStatus::Bad,
-            StoreUnusable::Unfinished(_) => CheckStatus::Warning,
-        };
-        found.add("content", verdict, refused.to_string(), json!({}));
+    match Store::open(&access, Arc::new(SystemClock::new()), Arc::new(SystemIds)).await {
+        Ok(store) => appends::check(found, &Database::Cassandra(store)).await,
+        Err(error) => found.add("append", CheckStatus::Bad, error.to_string(), json!({})),
     }
-}
-
-/// Durations of consecutive appends. The journal is dropped afterwards, even when one has failed.
-async fn measure(journal: &CassandraJournalStore) -> Result<Vec<Duration>, pd_store::journal::Error> {
-    let clock = SystemClock::new();
-    let name = format!("check/{}", SystemIds.uuid(clock.now()).simple());
-    let log: JournalName = name.parse().map_err(|_| pd_store::journal::Error::Invalid(name.clone()))?;
-    let mut body = vec![0; BODY_BYTES];
-    SystemIds.fill(&mut body);
-    let body = Bytes::from(body);
-    let appends = async {
-        let mut times = Vec::new();
-        // The first append creates the journal's row and is not counted.
-        for slot in 0..=APPENDS {
-            let now = clock.now();
-            let id = SystemIds.uuid(now);
-            let entry = Entry { id, writer: id, at: now, format: 1, body: body.clone() };
-            let began = clock.monotonic();
-            let answer = journal.append(&log, Seq(slot), entry).await?;
-            if answer != AppendResult::Appended {
-                return Err(pd_store::journal::Error::Invalid(format!(
-                    "{log}: an append was answered {answer:?}"
-                )));
-            }
-            times.push(clock.monotonic().saturating_sub(began));
-        }
-        Ok(times.split_off(1))
-    };
-    let times = appends.await;
-    journal.close(&log).await?;
-    journal.drop_closed(&log).await?;
-    times
 }

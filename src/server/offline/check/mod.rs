@@ -1,12 +1,15 @@
 //! Checks whether an installation's stores are reliable, as seen from this machine.
 
+mod appends;
 mod cluster;
 mod file;
+mod postgres;
 
 use std::path::Path;
 
 use pd_base::clock::SystemClock;
 use pd_base::config::{StoreUrl, Stores};
+use pd_domain::notify::limits::CLOCK_SKEW_MAX;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -54,6 +57,18 @@ impl StoreChecks {
     }
 }
 
+fn clock_verdict(difference_ms: i64) -> CheckStatus {
+    if u128::from(difference_ms.unsigned_abs()) > CLOCK_SKEW_MAX.as_millis() {
+        CheckStatus::Bad
+    } else {
+        CheckStatus::Ok
+    }
+}
+
+fn describe_offset(ahead_ms: i64) -> String {
+    format!("{} ms {} this machine's", ahead_ms.abs(), if ahead_ms < 0 { "behind" } else { "ahead of" })
+}
+
 /// Checks every store once. An unreachable store is a failed check, not an error.
 ///
 /// # Errors
@@ -66,7 +81,7 @@ pub fn check<'a>(stores: &'a Stores, data: &'a Path) -> super::Work<'a, Vec<Chec
             let path = match url {
                 StoreUrl::Sqlite(_) if role == "archive" => Some(archive_path(url, data)?),
                 StoreUrl::Sqlite(_) => Some(journal_path(url, data)?),
-                StoreUrl::Cassandra(_) => None,
+                StoreUrl::Cassandra(_) | StoreUrl::Postgres(_) => None,
             };
             let store = path.clone().map_or_else(|| url.clone(), StoreUrl::Sqlite).to_string();
             if checks.iter().any(|check| check.store == store) {
@@ -79,8 +94,10 @@ pub fn check<'a>(stores: &'a Stores, data: &'a Path) -> super::Work<'a, Vec<Chec
                     file::check_format(&mut found, &path);
                 }
             }
-            if let StoreUrl::Cassandra(url) = url {
-                cluster::check(&mut found, url, &stores.cassandra, &clock).await;
+            match url {
+                StoreUrl::Sqlite(_) => {}
+                StoreUrl::Cassandra(url) => cluster::check(&mut found, url, &stores.cassandra, &clock).await,
+                StoreUrl::Postgres(url) => postgres::check(&mut found, url, &stores.postgres).await,
             }
             checks.extend(found.checks);
         }

@@ -4,9 +4,9 @@ use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use pd_store::journal::{AppendResult, Entry, Extent, JournalName, Seq};
 
-use super::open_stores::OpenStore;
 use super::{Meter, Migration};
 use crate::offline::Error;
+use crate::offline::open_stores::OpenStore;
 
 /// Journals copied concurrently.
 const CONCURRENT_JOURNALS: usize = 8;

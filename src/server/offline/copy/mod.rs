@@ -1,4 +1,4 @@
-//! Moves a stopped installation between stores, files or clusters.
+//! Moves a stopped installation between stores, of any kind.
 //!
 //! It copies what the storage traits expose: every journal with its slots and ids, its start, end and snapshots; the
 //! archive's incidents, and the events that they and the state refer to. The destination is first marked as unfinished,
@@ -8,8 +8,6 @@
 
 mod archive;
 mod journals;
-#[path = "../open_stores.rs"]
-mod open_stores;
 mod retry;
 mod seal;
 mod verify;
@@ -17,20 +15,16 @@ mod verify;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use pd_base::clock::{SharedClock, SystemClock};
 use pd_base::config::Stores;
 use pd_base::ids::{SharedIds, SystemIds};
-use pd_store::cassandra::Presence;
 use pd_store::journal::{JournalName, StoreMarker, StoreUnusable, find_unusable};
+use pd_store::postgres::Purpose;
 use serde::Serialize;
 
-use self::open_stores::OpenStores;
 use super::Error;
-
-/// A process on a cluster that reported this recently is assumed to run.
-const RECENTLY_SEEN: Duration = Duration::from_secs(60);
+use super::open_stores::{Missing, OpenStores};
 
 #[derive(Clone, Debug)]
 pub struct MoveRequest {
@@ -79,29 +73,36 @@ pub type ProgressCallback<'a> = &'a (dyn Fn(Progress) + Send + Sync);
 /// Unless the source was already moved, it is unchanged, and the same call continues where this one stopped.
 pub fn copy<'a>(of: &'a MoveRequest, report: ProgressCallback<'a>) -> super::Work<'a, MoveSummary> {
     Box::pin(async move {
-        let (clock, ids): (SharedClock, SharedIds) = (Arc::new(SystemClock::new()), Arc::new(SystemIds));
-        let by = (&clock, &ids);
-        let from = OpenStores::open(&of.from, &of.data, false, by).await?;
-        let to = OpenStores::open(&of.to, &of.data, true, by).await?;
-        let work = Migration { from, to, report, clock, ids };
+        let from = OpenStores::open(&of.from, &of.data, Missing::Refuse, Purpose::Serving).await?;
+        let to = OpenStores::open(&of.to, &of.data, Missing::Create, Purpose::Serving).await?;
         if !of.force {
-            work.check_no_processes().await?;
+            from.check_no_processes().await?;
+            to.check_no_processes().await?;
         }
-        work.run().await
+        Migration::new(&from, &to, report).run().await
     })
 }
 
 /// A running move.
-struct Migration<'a> {
-    from: OpenStores,
-    to: OpenStores,
+pub(super) struct Migration<'a> {
+    from: &'a OpenStores,
+    to: &'a OpenStores,
     report: ProgressCallback<'a>,
     clock: SharedClock,
     ids: SharedIds,
 }
 
-impl Migration<'_> {
-    async fn run(&self) -> Result<MoveSummary, Error> {
+impl<'a> Migration<'a> {
+    pub(super) fn new(from: &'a OpenStores, to: &'a OpenStores, report: ProgressCallback<'a>) -> Self {
+        Self { from, to, report, clock: Arc::new(SystemClock::new()), ids: Arc::new(SystemIds) }
+    }
+
+    /// Copies everything, without marks on either side.
+    pub(super) async fn duplicate(&self) -> Result<(), Error> {
+        self.copy_all(&self.meter(Phase::Copying, 0)).await
+    }
+
+    pub(super) async fn run(&self) -> Result<MoveSummary, Error> {
         let sealed = self.check_source().await?;
         let unfinished = self.to.is_unfinished().await?;
         match (sealed, unfinished) {
@@ -185,28 +186,6 @@ impl Migration<'_> {
         }
         Ok(())
     }
-
-    /// Refuses clusters on which a process reported recently.
-    async fn check_no_processes(&self) -> Result<(), Error> {
-        let since = self.clock.now().minus(RECENTLY_SEEN);
-        for held in self.from.stores.iter().chain(&self.to.stores) {
-            let Some(store) = held.cluster() else { continue };
-            let told = Presence::open(Arc::clone(store)).await?.reports().await;
-            let told = told.map_err(pd_store::journal::Error::from)?;
-            let alive = told.iter().filter(|told| told.at >= since);
-            let nodes: Vec<String> = alive.map(|told| node_name(&told.text)).collect();
-            if !nodes.is_empty() {
-                return Err(Error::ProcessesRunning { store: held.name.clone(), nodes });
-            }
-        }
-        Ok(())
-    }
-}
-
-/// The node's name in a process's status.
-fn node_name(text: &str) -> String {
-    let told = serde_json::from_str::<serde_json::Value>(text).ok();
-    told.and_then(|told| told["node"].as_str().map(str::to_owned)).unwrap_or_else(|| "a process".to_owned())
 }
 
 /// Counts progress and reports it.

@@ -2,7 +2,8 @@
 
 use super::segment::{found, segment, slot};
 use super::{AppendResult, CassandraJournalStore, Entry, Error, JournalName, Seq};
-use crate::cassandra::{Failure, pack};
+use crate::body::pack;
+use crate::cassandra::Failure;
 use crate::journal::rules::{check_size, not_next};
 
 impl CassandraJournalStore {

@@ -38,19 +38,7 @@ use crate::cassandra::{self, Failure, OpenError, Store};
 use crate::journal::{
     AppendResult, Entry, Error, Extent, FailureKind, JournalName, JournalStore, ReadResult, Seq, Snapshot,
 };
-
-/// A set of journals in a keyspace, separate from all others.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Namespace(pub i32);
-
-impl Namespace {
-    /// Doors and stages.
-    pub const JOURNALS: Namespace = Namespace(0);
-    /// The archive's index.
-    pub const ARCHIVE: Namespace = Namespace(1);
-    /// Written to test the store, and dropped again.
-    pub const SCRATCH: Namespace = Namespace(2);
-}
+use crate::shared::{Namespace, SharedJournals};
 
 /// The journals of a keyspace. Clones share what they know of the journals.
 #[derive(Clone, Debug)]
@@ -73,17 +61,12 @@ impl CassandraJournalStore {
     fn key(&self, log: &JournalName) -> String {
         format!("{}:{log}", self.namespace.0)
     }
+}
 
-    /// Makes an empty journal start at `first`, as if everything below had been written and truncated. Idempotent.
-    ///
-    /// # Errors
-    /// [`Error::Invalid`] if it starts elsewhere and has entries, is closed, or `first` does not start a segment.
-    pub fn begin_at<'a>(&'a self, log: &'a JournalName, first: Seq) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move { self.start_at(log, first).await })
-    }
-
-    pub fn store(&self) -> &Arc<Store> {
-        &self.store
+#[async_trait]
+impl SharedJournals for CassandraJournalStore {
+    async fn begin_at(&self, log: &JournalName, first: Seq) -> Result<(), Error> {
+        self.start_at(log, first).await
     }
 }
 

@@ -6,7 +6,8 @@ use scylla::value::CqlValue;
 use uuid::Uuid;
 
 use super::{CassandraJournalStore, Entry, Error, JournalName, Seq};
-use crate::cassandra::{Columns, Failure, Store, column, unpack};
+use crate::body::unpack;
+use crate::cassandra::{Columns, Failure, Store, column};
 use crate::journal::{ENTRY_BYTES_MAX, SEGMENT_SLOTS};
 
 /// Number of the row after the last slot.

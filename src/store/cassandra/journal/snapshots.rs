@@ -10,7 +10,8 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 
 use super::{CassandraJournalStore, Error, FailureKind, JournalName, Seq, Snapshot};
-use crate::cassandra::{Failure, pack, unpack};
+use crate::body::{pack, unpack};
+use crate::cassandra::Failure;
 use crate::journal::ENTRY_BYTES_MAX;
 use crate::journal::rules::{check_parts, check_sealed, check_size, other_part};
 

@@ -31,12 +31,12 @@ pub(super) struct Change {
 
 /// Position of an event in the order in which they expire.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub(super) struct EventPosition {
+pub(crate) struct EventPosition {
     /// Milliseconds since 1970.
-    pub(super) accepted_at: i64,
-    pub(super) door: Uuid,
-    pub(super) seq: i64,
-    pub(super) item: i32,
+    pub(crate) accepted_at: i64,
+    pub(crate) door: Uuid,
+    pub(crate) seq: i64,
+    pub(crate) item: i32,
 }
 
 impl EventPosition {

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 use super::catalog::{Catalog, Change};
-use super::{CassandraArchive, FRESH, Latest};
-use crate::journal::{AppendResult, Entry, Error, FailureKind, JournalName, JournalStore, ReadResult};
+use super::{FRESH, Latest, SharedArchive};
+use crate::journal::{AppendResult, Entry, Error, FailureKind, JournalName, ReadResult};
 
 /// Format of the index's entries.
 const FORMAT: u16 = 1;
@@ -19,7 +19,7 @@ const TRIES: usize = 20;
 /// Longest pause after an append of another process.
 const PAUSE: Duration = Duration::from_millis(100);
 
-impl CassandraArchive {
+impl SharedArchive {
     pub(super) fn log() -> JournalName {
         "archive".parse().expect("it is a name")
     }
@@ -27,7 +27,7 @@ impl CassandraArchive {
     /// The index, no older than [`FRESH`].
     pub(super) async fn recent_catalog(&self) -> Result<Arc<Catalog>, Error> {
         let mut latest = self.latest.lock().await;
-        let now = self.store.clock().monotonic();
+        let now = self.clock.monotonic();
         if latest.at.is_none_or(|at| now.saturating_sub(at) >= FRESH) {
             self.follow(&mut latest).await?;
         }
@@ -44,7 +44,7 @@ impl CassandraArchive {
     async fn follow(&self, latest: &mut Latest) -> Result<(), Error> {
         let log = Self::log();
         loop {
-            let now = self.store.clock().monotonic();
+            let now = self.clock.monotonic();
             match self.journal.read(&log, latest.catalog.next, READ_BYTES).await? {
                 ReadResult::Truncated { first } => latest.catalog = Arc::new(Catalog::from(first)),
                 ReadResult::Run { entries, .. } if entries.is_empty() => {
@@ -69,7 +69,7 @@ impl CassandraArchive {
         id: Uuid,
         change: impl Fn(&Catalog) -> Option<Change> + Send + Sync,
     ) -> Result<Option<(Arc<Catalog>, Arc<Catalog>)>, Error> {
-        let (log, clock) = (Self::log(), self.store.clock());
+        let (log, clock) = (Self::log(), &self.clock);
         for _ in 0..TRIES {
             let mut latest = self.latest.lock().await;
             // Whoever appends the next entry has to know all before it.
@@ -87,7 +87,7 @@ impl CassandraArchive {
                 return Ok(Some((before, Arc::clone(&latest.catalog))));
             }
             drop(latest);
-            clock.sleep(self.store.ids().jitter(PAUSE)).await;
+            clock.sleep(self.ids.jitter(PAUSE)).await;
         }
         let reason = "too many concurrent writes to the archive's index";
         Err(Error::unavailable(reason, FailureKind::NotDone))
@@ -95,6 +95,6 @@ impl CassandraArchive {
 
     /// An id for an entry, and for the documents that are written before it.
     pub(super) fn id(&self) -> Uuid {
-        self.store.ids().uuid(self.store.clock().now())
+        self.ids.uuid(self.clock.now())
     }
 }

@@ -1,15 +1,14 @@
 //! Removes what is older than the retention period.
 
-use futures_util::stream::{self, StreamExt, TryStreamExt};
 use pd_base::time::Timestamp;
 use pd_domain::id::IncidentNumber;
 
+use super::SharedArchive;
 use super::catalog::{Catalog, Change, EventPosition};
 use super::events::{day, is_past};
-use super::{AT_ONCE, CassandraArchive};
 use crate::archive::query::Query;
 use crate::archive::{Filter, Sort, SortBy};
-use crate::journal::{Error, JournalStore};
+use crate::journal::Error;
 
 /// Maximum number of incidents, and of events, that one call removes.
 const MAX: usize = 1024;
@@ -20,13 +19,13 @@ struct Expired {
     past_days: Vec<i32>,
 }
 
-impl CassandraArchive {
+impl SharedArchive {
     pub(super) async fn expire_both(&self, before: Timestamp, max: usize) -> Result<u64, Error> {
         let max = max.min(MAX);
         let catalog = self.newest_catalog().await?;
         let expired = self.expired(&catalog, before, max).await?;
         // Delete the rows before the mark moves: what a crash leaves is deleted again, and counted again.
-        self.delete_events(&expired.events).await?;
+        self.tables.delete_events(&expired.events).await?;
         let mut mark = expired.events.last().copied();
         let past_days = expired.past_days;
         if incidents(&catalog, before, max).is_empty() && mark.is_none() && past_days.is_empty() {
@@ -45,7 +44,7 @@ impl CassandraArchive {
             removed += dropped.len();
             let documents =
                 dropped.into_iter().filter_map(|number| Some((before_it.document(number)?.1, number)));
-            self.delete_documents(documents.collect()).await?;
+            self.tables.delete_documents(documents.collect()).await?;
             self.journal.truncate(&Self::log(), after.oldest()).await?;
         }
         Ok(removed as u64)
@@ -61,35 +60,13 @@ impl CassandraArchive {
                 break;
             }
             let limit = i32::try_from(left).expect("a call removes a bounded number");
-            let from = catalog.mark();
-            let asked =
-                (self.namespace.0, day, from.accepted_at, from.door, from.seq, from.item, before, limit);
-            let rows: Vec<(i64, uuid::Uuid, i64, i32)> =
-                self.store.read(&self.statements.day, asked).await?.rows()?;
+            let rows = self.tables.events_of_day(day, catalog.mark(), before, limit).await?;
             if rows.len() < left && is_past(day, before) {
                 expired.past_days.push(day);
             }
-            let marks = rows.into_iter().map(|(accepted_at, door, seq, item)| EventPosition {
-                accepted_at,
-                door,
-                seq,
-                item,
-            });
-            expired.events.extend(marks);
+            expired.events.extend(rows);
         }
         Ok(expired)
-    }
-
-    async fn delete_events(&self, events: &[EventPosition]) -> Result<(), Error> {
-        let deleting =
-            stream::iter(events.to_vec()).map(|EventPosition { accepted_at, door, seq, item }| async move {
-                let shelf = self.namespace.0;
-                self.store.write(&self.statements.delete_event, (shelf, door, seq, item)).await?;
-                let listed = (shelf, day(accepted_at), accepted_at, door, seq, item);
-                self.store.write(&self.statements.delete_day, listed).await?;
-                Ok::<(), Error>(())
-            });
-        deleting.buffer_unordered(AT_ONCE).try_collect::<Vec<()>>().await.map(drop)
     }
 }
 

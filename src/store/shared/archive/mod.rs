@@ -1,4 +1,4 @@
-//! The archive on a Cassandra cluster: documents that are written once, and an index that is a journal.
+//! The archive of a shared store: documents that are written once, and an index that is a journal.
 //!
 //! What is archived and what has expired are entries of the journal `archive`, in a namespace of its own. Every process
 //! builds the same index of them in memory, as they are ordered: of two processes that archive at once, both see which
@@ -17,15 +17,15 @@ mod changes;
 mod documents;
 mod events;
 mod expiry;
-#[path = "../../cassandra/archive_tables.rs"]
-mod statements;
+mod tables;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures_util::future::BoxFuture;
+use pd_base::clock::SharedClock;
+use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, EventAddress};
 use pd_domain::id::{IncidentNumber, ServiceId};
@@ -34,26 +34,23 @@ use tokio::sync::Mutex;
 use uuid::Uuid;
 
 use self::catalog::Catalog;
-use self::statements::Statements;
-use super::journal::{CassandraJournalStore, Namespace};
+pub(crate) use self::catalog::EventPosition;
+pub(crate) use self::documents::{pack_document, unpack_document};
+pub(crate) use self::events::{DAY_MS, day, event_position, unpack_event};
+pub(crate) use self::tables::{ArchiveTables, DocumentKey};
 use crate::archive::facets::Facets;
 use crate::archive::query::Query;
 use crate::archive::{Archive, Filter, Row, Sort};
-use crate::cassandra::{OpenError, Store};
-use crate::journal::Error;
+use crate::journal::{Error, JournalStore};
 
 /// The age at which the index is updated before a query.
 pub(crate) const FRESH: Duration = Duration::from_secs(1);
 
-/// Concurrent statements.
-const AT_ONCE: usize = 16;
-
-#[derive(Debug)]
-pub struct CassandraArchive {
-    store: Arc<Store>,
-    namespace: Namespace,
-    journal: CassandraJournalStore,
-    statements: Statements,
+pub struct SharedArchive {
+    journal: Arc<dyn JournalStore>,
+    tables: Box<dyn ArchiveTables>,
+    clock: SharedClock,
+    ids: SharedIds,
     writer: Uuid,
     latest: Mutex<Latest>,
 }
@@ -65,27 +62,18 @@ struct Latest {
     at: Option<Duration>,
 }
 
-#[derive(Debug, thiserror::Error)]
-pub enum ArchiveError {
-    /// The cluster rejects its statements.
-    #[error(transparent)]
-    Open(#[from] OpenError),
-    #[error("cannot read the archive's index: {0}")]
-    Index(#[from] Error),
-}
-
-impl CassandraArchive {
-    /// Opens the archive in this namespace of `store`, and reads its index: a second or two for a million incidents.
-    pub fn open(store: Arc<Store>, shelf: Namespace) -> BoxFuture<'static, Result<Self, ArchiveError>> {
-        Box::pin(async move {
-            let journal = CassandraJournalStore::open(Arc::clone(&store), shelf).await?;
-            let statements = Statements::prepare(&store).await?;
-            let writer = store.ids().uuid(store.clock().now());
-            let archive =
-                Self { store, namespace: shelf, journal, statements, writer, latest: Mutex::default() };
-            archive.newest_catalog().await?;
-            Ok(archive)
-        })
+impl SharedArchive {
+    /// Reads the index: a second or two for a million incidents.
+    pub(super) async fn open(
+        journal: Arc<dyn JournalStore>,
+        tables: Box<dyn ArchiveTables>,
+        clock: SharedClock,
+        ids: SharedIds,
+    ) -> Result<Self, Error> {
+        let writer = ids.uuid(clock.now());
+        let archive = Self { journal, tables, clock, ids, writer, latest: Mutex::default() };
+        archive.newest_catalog().await?;
+        Ok(archive)
     }
 
     /// Runs `ask` on the incidents that match `filter`.
@@ -100,7 +88,7 @@ impl CassandraArchive {
 }
 
 #[async_trait]
-impl Archive for CassandraArchive {
+impl Archive for SharedArchive {
     async fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> Result<(), Error> {
         let facets = incidents.iter().map(|closed| Facets::of(closed)).collect::<Result<Vec<_>, _>>()?;
         self.put_incidents(incidents, facets).await
@@ -132,7 +120,7 @@ impl Archive for CassandraArchive {
     }
 
     async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
-        self.read_event(address).await
+        self.tables.event(address).await
     }
 
     async fn expire(&self, before: Timestamp, max: usize) -> Result<u64, Error> {

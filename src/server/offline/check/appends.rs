@@ -1,0 +1,82 @@
+//! Checks of any shared store: how long an append takes, and whether it may be served.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::ids::{Ids as _, SystemIds};
+use pd_store::journal::{AppendResult, Entry, JournalName, JournalStore, Seq, StoreUnusable, find_unusable};
+use pd_store::shared::{Database, Namespace};
+use serde_json::json;
+
+use super::{CheckStatus, Error, StoreChecks};
+
+/// Number of measured appends.
+const APPENDS: u64 = 20;
+/// Size of a measured append: about a batch of one event.
+const BODY_BYTES: usize = 1 << 10;
+/// A longer median is a warning.
+const SLOW_APPEND: Duration = Duration::from_secs(1);
+
+/// Measures appends to a temporary journal.
+pub(super) async fn check(found: &mut StoreChecks, database: &Database) {
+    let measured = async {
+        let refused = find_unusable(&*database.journals(Namespace::JOURNALS).await?).await?;
+        Ok::<_, Error>((refused, measure(&*database.journals(Namespace::SCRATCH).await?).await?))
+    };
+    let (refused, mut times) = match measured.await {
+        Ok(measured) => measured,
+        Err(error) => return found.add("append", CheckStatus::Bad, error.to_string(), json!({})),
+    };
+    times.sort_unstable();
+    let ms = |time: Duration| (time.as_secs_f64() * 10_000.0).round() / 10.0;
+    let median = times.get(times.len() / 2).copied().unwrap_or_default();
+    let slowest = times.last().copied().unwrap_or_default();
+    let verdict = if median > SLOW_APPEND { CheckStatus::Warning } else { CheckStatus::Ok };
+    let result = format!(
+        "a conditional append from here takes {} ms, the slowest of {} took {} ms",
+        ms(median),
+        times.len(),
+        ms(slowest)
+    );
+    found.add("append", verdict, result, json!({ "median_ms": ms(median), "slowest_ms": ms(slowest) }));
+    if let Some(refused) = refused {
+        let verdict = match refused {
+            StoreUnusable::Moved(_) => CheckStatus::Bad,
+            StoreUnusable::Unfinished(_) => CheckStatus::Warning,
+        };
+        found.add("content", verdict, refused.to_string(), json!({}));
+    }
+}
+
+/// Durations of consecutive appends. The journal is dropped afterwards, even when one has failed.
+async fn measure(journal: &dyn JournalStore) -> Result<Vec<Duration>, pd_store::journal::Error> {
+    let clock = SystemClock::new();
+    let name = format!("check/{}", SystemIds.uuid(clock.now()).simple());
+    let log: JournalName = name.parse().map_err(|_| pd_store::journal::Error::Invalid(name.clone()))?;
+    let mut body = vec![0; BODY_BYTES];
+    SystemIds.fill(&mut body);
+    let body = Bytes::from(body);
+    let appends = async {
+        let mut times = Vec::new();
+        // The first append creates the journal's row and is not counted.
+        for slot in 0..=APPENDS {
+            let now = clock.now();
+            let id = SystemIds.uuid(now);
+            let entry = Entry { id, writer: id, at: now, format: 1, body: body.clone() };
+            let began = clock.monotonic();
+            let answer = journal.append(&log, Seq(slot), entry).await?;
+            if answer != AppendResult::Appended {
+                return Err(pd_store::journal::Error::Invalid(format!(
+                    "{log}: an append was answered {answer:?}"
+                )));
+            }
+            times.push(clock.monotonic().saturating_sub(began));
+        }
+        Ok(times.split_off(1))
+    };
+    let times = appends.await;
+    journal.close(&log).await?;
+    journal.drop_closed(&log).await?;
+    times
+}

@@ -1,0 +1,90 @@
+//! Checks of a schema on PostgreSQL.
+
+use std::sync::Arc;
+
+use pd_base::clock::{SharedClock, SystemClock};
+use pd_base::config::{Postgres, PostgresUrl, Replication};
+use pd_base::ids::SystemIds;
+use pd_store::postgres::{Access, HostState, OpenError, Purpose, Store, examine};
+use pd_store::shared::Database;
+use serde_json::json;
+
+use super::{CheckStatus, StoreChecks, appends, clock_verdict, describe_offset};
+
+pub(super) async fn check(found: &mut StoreChecks, url: &PostgresUrl, settings: &Postgres) {
+    let access = Access { url: url.clone(), settings: settings.clone() };
+    let clock: SharedClock = Arc::new(SystemClock::new());
+    let opened = async {
+        hosts(found, &examine(access.clone(), Arc::clone(&clock)).await?);
+        Store::open(access, Purpose::Serving, clock, Arc::new(SystemIds)).await
+    };
+    let store = match opened.await {
+        Ok(store) => store,
+        Err(error) => {
+            let check = match error {
+                OpenError::File(_) | OpenError::Unreachable { .. } => "reach",
+                OpenError::NoSchema(_) => "schema",
+                OpenError::Unusable { .. } => "settings",
+            };
+            return found.add(check, CheckStatus::Bad, error.to_string(), json!({}));
+        }
+    };
+    let (report, declared) = (store.report(), settings.replication);
+    let (verdict, result) = match (store.risk(), declared) {
+        (Some(risk), _) => (CheckStatus::Bad, risk),
+        (None, Replication::None) => (CheckStatus::Warning, report.survives(declared)),
+        (None, Replication::Standby | Replication::Storage) => (CheckStatus::Ok, report.survives(declared)),
+    };
+    let details = json!({
+        "declared": <&str>::from(declared), "synchronous_standby_names": report.standby_names, "standbys": report.standbys,
+    });
+    found.add("replication", verdict, result, details);
+    if declared == Replication::Standby && verdict == CheckStatus::Ok && report.standbys.len() < 2 {
+        let result =
+            "with one standby, commits stop when that is away, until somebody lets the primary go on alone";
+        found.add("margin", CheckStatus::Warning, result, json!({}));
+    }
+    for warning in report.warnings() {
+        found.add("settings", CheckStatus::Warning, warning, json!({}));
+    }
+    let result = format!("the primary's clock is {}", describe_offset(report.ahead_ms));
+    found.add("clock", clock_verdict(report.ahead_ms), result, json!({ "ahead_ms": report.ahead_ms }));
+    match store.halt() {
+        Some(halt) => found.add("content", CheckStatus::Bad, halt.to_string(), json!({})),
+        None => appends::check(found, &Database::Postgres(store)).await,
+    }
+}
+
+fn hosts(found: &mut StoreChecks, hosts: &[HostState]) {
+    let mut primaries = Vec::new();
+    for HostState { name, report } in hosts {
+        match report {
+            Ok(report) => {
+                let role = if report.is_standby { "standby" } else { "primary" };
+                let details = json!({ "host": name, "up": true, "role": role, "version": report.release() });
+                found.add(
+                    "host",
+                    CheckStatus::Ok,
+                    format!("{name}: {role}, PostgreSQL {}", report.release()),
+                    details,
+                );
+                primaries.extend((!report.is_standby).then_some(name.as_str()));
+            }
+            Err(reason) => {
+                found.add(
+                    "host",
+                    CheckStatus::Warning,
+                    format!("{name}: {reason}"),
+                    json!({ "host": name, "up": false }),
+                );
+            }
+        }
+    }
+    if primaries.len() > 1 {
+        let result = format!(
+            "{} each answer as a primary: unless they lead to the same server, stop the deposed one",
+            primaries.join(" and ")
+        );
+        found.add("primaries", CheckStatus::Warning, result, json!({}));
+    }
+}

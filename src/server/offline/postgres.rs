@@ -1,0 +1,152 @@
+//! Backup, restore and recovery of an installation on PostgreSQL.
+//!
+//! Its backups are those of files, so each can be checked, and restored to either kind of store. On their way they pass
+//! through stores in files, which are removed afterwards.
+
+use std::path::Path;
+
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::config::{StoreUrl, Stores};
+use pd_store::postgres::{Halt, Purpose};
+
+use super::backup::{OPEN_ATTEMPTS_MAX, copy_all};
+use super::copy::Migration;
+use super::manifest::Manifest;
+use super::open_stores::{Missing, OpenStores};
+use super::recover::{Mismatch, find_mismatches, start_epoch, write_cursors};
+use super::restore::replace_files;
+use super::stores::block_on_local;
+use super::{Error, Finding, Installation, Summary, files};
+
+async fn open(of: &Installation, purpose: Purpose) -> Result<OpenStores, Error> {
+    OpenStores::open(&of.config.store, &of.data, Missing::Refuse, purpose).await
+}
+
+/// The same configuration, with other stores and another data directory.
+fn with_stores(of: &Installation, stores: Stores, data: &Path) -> Installation {
+    let mut other = Installation { config: of.config.clone(), data: data.to_owned() };
+    other.config.store = stores;
+    other
+}
+
+/// Runs the work in a new directory, which is removed afterwards.
+fn in_staging<T>(staging: &Path, work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    drop(std::fs::remove_dir_all(staging));
+    files::create_dir(staging)?;
+    let result = work();
+    drop(std::fs::remove_dir_all(staging));
+    result
+}
+
+/// Fills the directory `to`.
+pub(super) fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
+    let staging = to.join("staging");
+    in_staging(&staging, || {
+        files::copy(&of.data.join("key"), &staging.join("key"))?;
+        copy_all(&copy_to_files(of, &staging)?, to)
+    })
+}
+
+/// Copies the stores as of one moment into the directory, as an installation with the default files.
+fn copy_to_files(of: &Installation, to: &Path) -> Result<Installation, Error> {
+    let copy = with_stores(of, Stores::from_default(StoreUrl::Sqlite("pd.db".into())), to);
+    block_on_local(async || {
+        let mut source = open(of, Purpose::Reading).await?;
+        for _ in 1..OPEN_ATTEMPTS_MAX {
+            if source.stores.len() == 1 || find_mismatches(&source.by_role()).await?.is_empty() {
+                break;
+            }
+            source = open(of, Purpose::Reading).await?;
+        }
+        let target = OpenStores::open(&copy.config.store, to, Missing::Create, Purpose::Serving).await?;
+        Migration::new(&source, &target, &|_| ()).duplicate().await
+    })?;
+    Ok(copy)
+}
+
+/// An interrupted restore leaves a store that no server accepts, and is run again.
+pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
+    let manifest = Manifest::verify(from)?;
+    files::create_dir(&of.data)?;
+    let _lock = files::lock(&of.data.join("lock"))?;
+    let (key, staging, now) = (of.data.join("key"), of.data.join("restoring"), SystemClock::new().now());
+    let holds_data = block_on_local(async || {
+        let target = open(of, Purpose::Repairing).await?;
+        target.check_no_processes().await?;
+        let holds_data = !target.is_unfinished().await.unwrap_or(false) && !target.is_empty().await?;
+        if holds_data && !replace { Err(Error::HoldsData(target.names.join(", "))) } else { Ok(holds_data) }
+    })?;
+    in_staging(&staging, || {
+        let unpacked = with_stores(of, stores_of(&manifest), &staging);
+        let summary = replace_files(&unpacked, from, false)?;
+        let new_key = std::fs::read(staging.join("key")).ok();
+        if holds_data || (key.exists() && std::fs::read(&key).ok() != new_key) {
+            let aside = of.data.join(format!("replaced-{}", now.as_millis()));
+            set_aside(of, &aside, holds_data).map_err(|error| Error::NotSetAside(Box::new(error)))?;
+        }
+        block_on_local(async || {
+            let source = open(&unpacked, Purpose::Serving).await?;
+            start_epoch(&source.by_role(), now).await?;
+            // First, so that a process which was suspended until now writes nothing into the empty tables.
+            for store in open(of, Purpose::Repairing).await?.on_postgres() {
+                store.resume().await?;
+                store.clear().await?;
+            }
+            std::fs::rename(staging.join("key"), &key).map_err(Error::at(&key))?;
+            files::sync_dir(&of.data)?;
+            Migration::new(&source, &open(of, Purpose::Serving).await?, &|_| ()).run().await
+        })?;
+        Ok(Summary { path: of.data.clone(), ..summary })
+    })
+}
+
+/// Keeps what a restore replaces, as a data directory.
+fn set_aside(of: &Installation, aside: &Path, with_stores: bool) -> Result<(), Error> {
+    files::create_dir(aside)?;
+    if of.data.join("key").exists() {
+        files::copy(&of.data.join("key"), &aside.join("key"))?;
+    }
+    if with_stores {
+        copy_to_files(of, aside)?;
+    }
+    files::sync_dir(aside)
+}
+
+/// Files that hold the journals as those of the backup do.
+fn stores_of(manifest: &Manifest) -> Stores {
+    let file = |role: &str| {
+        let first_role = manifest.file_with(role).and_then(|file| file.holds.first());
+        StoreUrl::Sqlite(format!("{}.db", first_role.map_or(role, String::as_str)).into())
+    };
+    Stores { doors: file("doors"), incidents: file("incidents"), ..Stores::from_default(file("notify")) }
+}
+
+/// The servers may run: they append nothing meanwhile, and start again afterwards.
+pub(super) fn recover(of: &Installation, apply: bool) -> Result<Vec<Finding>, Error> {
+    block_on_local(async || {
+        let moment = open(of, Purpose::Reading).await?;
+        let losses: Vec<_> = moment.on_postgres().filter_map(|store| loss_finding(store.halt()?)).collect();
+        let mut mismatches = find_mismatches(&moment.by_role()).await?;
+        drop(moment);
+        if apply && (!losses.is_empty() || mismatches.iter().any(Mismatch::is_repairable)) {
+            let stores = open(of, Purpose::Repairing).await?;
+            for store in stores.on_postgres() {
+                store.stop_processes("a recovery was begun".to_owned()).await?;
+            }
+            let (journals, now) = (stores.by_role(), SystemClock::new().now());
+            mismatches = find_mismatches(&journals).await?;
+            write_cursors(&journals, &mismatches, now).await?;
+            start_epoch(&journals, now).await?;
+            for store in stores.on_postgres() {
+                store.resume().await?;
+            }
+        }
+        Ok(losses.into_iter().chain(mismatches.into_iter().map(|mismatch| mismatch.finding)).collect())
+    })
+}
+
+fn loss_finding(halt: Halt) -> Option<Finding> {
+    let Halt::Lost(problem) = halt else { return None };
+    let remedy = "continue with what is there: no message that was planned before is sent, and the servers start again";
+    Some(Finding { log: "all".to_owned(), problem, remedy: remedy.to_owned() })
+}

@@ -1,0 +1,201 @@
+//! One connection. A transaction is sent at once, and takes one round trip.
+//!
+//! No task runs beside it: whoever waits for a transaction drives the connection, and so sees each warning before the
+//! answer that follows it. A connection whose transaction fails or is abandoned is dropped.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::{Poll, ready};
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::{OptionFuture, join_all, join3};
+use pd_base::clock::{SharedClock, within};
+use pd_base::config::{Postgres, PostgresUrl};
+use pd_base::mutants::{self, Mutant};
+use tokio_postgres::config::{SslMode, TargetSessionAttrs};
+use tokio_postgres::error::Severity;
+use tokio_postgres::tls::MakeTlsConnect;
+use tokio_postgres::{AsyncMessage, Client, Config, Row, Socket};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use super::failure::{Cause, Failure};
+use super::statement::Statement;
+use crate::journal::FailureKind::{NotDone, Unknown};
+use crate::shared::{FileError, credentials};
+
+/// Time limit for connecting, with the name, TLS and the password.
+const CONNECT_MAX: Duration = Duration::from_secs(4);
+/// Time limit for a transaction. Nothing else notices a frozen server: its kernel still answers.
+pub(super) const TRANSACTION_MAX: Duration = Duration::from_secs(5);
+
+/// Whatever the role's and the server's defaults are. A process that freezes within a transaction loses its locks
+/// before others give up waiting for them.
+const SETTINGS: &str = "SET LOCAL synchronous_commit = on; SET LOCAL client_min_messages = warning; \
+    SET LOCAL lock_timeout = '3s'; SET LOCAL statement_timeout = '10s'; \
+    SET LOCAL idle_in_transaction_session_timeout = '2s'";
+
+/// The rows of each statement.
+pub(super) type Answers = Vec<Vec<Row>>;
+
+#[derive(Clone, Copy)]
+pub(super) enum Request<'a> {
+    Transaction(&'a [Statement]),
+    /// One read without the settings of a transaction, which cost more than a small one does. It names its schema.
+    Peek(&'a Statement),
+}
+
+#[derive(Clone, Debug)]
+pub struct Access {
+    pub url: PostgresUrl,
+    pub settings: Postgres,
+}
+
+/// Makes the connections of one store.
+pub(super) struct Connector {
+    pub(super) access: Access,
+    pub(super) clock: SharedClock,
+    tls: MakeRustlsConnect,
+    /// Begins a transaction in which each statement sees what was committed before it.
+    begin: Arc<str>,
+}
+
+impl Connector {
+    pub(super) fn new(access: Access, clock: SharedClock) -> Result<Self, FileError> {
+        let tls = if access.url.uses_tls(&access.settings.tls) {
+            credentials::tls(&access.settings.tls)?
+        } else {
+            rustls::ClientConfig::builder()
+                .with_root_certificates(rustls::RootCertStore::empty())
+                .with_no_client_auth()
+        };
+        let schema = &access.url.schema;
+        let begin =
+            format!("BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = \"{schema}\"; {SETTINGS}");
+        Ok(Self { access, clock, tls: MakeRustlsConnect::new(tls), begin: begin.into() })
+    }
+
+    /// Connects to one of the URL's hosts. Its name is resolved and the password is read each time, since both change.
+    pub(super) async fn connect(
+        &self,
+        host: usize,
+        target: TargetSessionAttrs,
+    ) -> Result<Connection, Failure> {
+        let Access { url, settings } = &self.access;
+        let (name, port) = &url.hosts[host];
+        let mut config = Config::new();
+        config.host(name).port(*port).user(&url.user).dbname(&url.database).application_name("pd");
+        config.target_session_attrs(target);
+        config.ssl_mode(if url.uses_tls(&settings.tls) { SslMode::Require } else { SslMode::Disable });
+        if let Some(file) = &settings.password_file {
+            let unreadable = |error: FileError| Failure::new(error.to_string(), NotDone, Cause::Disconnected);
+            config.password(credentials::password(file).map_err(unreadable)?);
+        }
+        let connected = within(&*self.clock, CONNECT_MAX, config.connect(self.tls.clone())).await;
+        let silent =
+            || Failure::new(format!("no answer within {} s", CONNECT_MAX.as_secs()), NotDone, Cause::Stalled);
+        let (client, socket) = connected.ok_or_else(silent)?.map_err(|error| Failure::of(&error, NotDone))?;
+        let (clock, begin) = (Arc::clone(&self.clock), Arc::clone(&self.begin));
+        let mut connection = Connection { client, driver: Box::new(socket), clock, begin };
+        // Warnings of the start, such as about collations, concern no transaction.
+        match connection.is_open() {
+            true => Ok(connection),
+            false => Err(Failure::new("connection closed", NotDone, Cause::Disconnected)),
+        }
+    }
+}
+
+type Driver = tokio_postgres::Connection<Socket, <MakeRustlsConnect as MakeTlsConnect<Socket>>::Stream>;
+
+pub(super) struct Connection {
+    client: Client,
+    driver: Box<Driver>,
+    clock: SharedClock,
+    begin: Arc<str>,
+}
+
+impl Connection {
+    /// Whether the server has not closed it while it was idle.
+    pub(super) fn is_open(&mut self) -> bool {
+        drive(&mut self.driver, &mut None).now_or_never().is_none()
+    }
+
+    /// Runs the statements as one transaction. Its rows are returned only after the commit.
+    pub(super) async fn transact(&mut self, statements: &[Statement]) -> Result<Answers, Failure> {
+        let begin = Arc::clone(&self.begin);
+        self.exchange(Some(&begin), statements, Some("COMMIT")).await
+    }
+
+    pub(super) async fn run(&mut self, request: Request<'_>) -> Result<Answers, Failure> {
+        match request {
+            Request::Transaction(statements) => self.transact(statements).await,
+            Request::Peek(statement) => self.exchange(None, std::slice::from_ref(statement), None).await,
+        }
+    }
+
+    /// Begins a transaction, runs the script in it, and leaves it open.
+    pub(super) async fn begin_with(&mut self, script: &str) -> Result<(), Failure> {
+        let script = format!("{}; {script}", self.begin);
+        self.exchange(Some(&script), &[], None).await.map(drop)
+    }
+
+    /// Sends all of it, in this order, before it waits for an answer.
+    pub(super) async fn exchange(
+        &mut self,
+        before: Option<&str>,
+        statements: &[Statement],
+        after: Option<&str>,
+    ) -> Result<Answers, Failure> {
+        let Self { client, driver, clock, .. } = self;
+        let client = &*client;
+        let script = |sql: Option<&'_ str>| {
+            let sql = sql.map(str::to_owned);
+            OptionFuture::from(sql.map(|sql| async move { client.batch_execute(&sql).await }))
+        };
+        let values: Vec<_> = statements.iter().map(Statement::values).collect();
+        let queries = statements
+            .iter()
+            .zip(&values)
+            .map(|(statement, values)| client.query_typed(&statement.sql, values));
+        let answers = join3(script(before), join_all(queries), script(after));
+        let mut warning = None;
+        let answered = within(&**clock, TRANSACTION_MAX, async {
+            tokio::select! {
+                biased;
+                answers = answers => Ok(answers),
+                failure = drive(driver, &mut warning) => Err(failure),
+            }
+        });
+        let (begun, rows, ended) = answered.await.ok_or_else(|| Failure::stalled(Unknown))??;
+        begun.transpose().map_err(|error| Failure::of(&error, Unknown))?;
+        // A statement that the server has refused takes its transaction with it.
+        let refused = |error: tokio_postgres::Error| {
+            Failure::of(&error, if error.as_db_error().is_some() { NotDone } else { Unknown })
+        };
+        let rows = rows.into_iter().collect::<Result<Answers, _>>().map_err(refused)?;
+        ended.transpose().map_err(|error| Failure::of(&error, Unknown))?;
+        match warning.filter(|_| !mutants::is(Mutant::WarningIgnored)) {
+            Some(warning) => Err(Failure::new(warning, Unknown, Cause::Disconnected)),
+            None => Ok(rows),
+        }
+    }
+}
+
+/// Moves messages in both directions until the connection ends, and notes warnings.
+async fn drive(driver: &mut Driver, warning: &mut Option<String>) -> Failure {
+    poll_fn(|context| {
+        loop {
+            match ready!(driver.poll_message(context)) {
+                Some(Ok(AsyncMessage::Notice(notice))) => {
+                    if notice.parsed_severity().is_none_or(|severity| severity == Severity::Warning) {
+                        *warning = Some(notice.message().to_owned());
+                    }
+                }
+                Some(Ok(_)) => {}
+                Some(Err(error)) => return Poll::Ready(Failure::of(&error, Unknown)),
+                None => return Poll::Ready(Failure::new("connection closed", Unknown, Cause::Disconnected)),
+            }
+        }
+    })
+    .await
+}

@@ -1,0 +1,77 @@
+//! Creates the tables, and examines each host without relying on it.
+
+use futures_util::future::{BoxFuture, join_all};
+use pd_base::clock::SharedClock;
+use tokio_postgres::config::TargetSessionAttrs;
+
+use super::connection::{Access, Connector};
+use super::failure::{Cause, Failure, OpenError};
+use super::primary::find;
+use super::report::Report;
+use super::statement::{Statement, column};
+
+const SCHEMA: &str = include_str!("schema.sql");
+
+/// Creates the schema if there is none, and its tables, all or none. Returns the names of the new tables.
+pub fn init(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<Vec<String>, OpenError>> {
+    Box::pin(async move {
+        let (store, schema) = (access.url.to_string(), access.url.schema.clone());
+        let connector = Connector::new(access, clock)?;
+        let create = async {
+            let (_, mut connection) = find(&connector, &[]).await?;
+            // Several servers may begin with this at the same time.
+            connection
+                .begin_with(&format!("SELECT pg_advisory_xact_lock(hashtext('pd init {schema}'))"))
+                .await?;
+            let present = Statement::new(
+                "SELECT EXISTS (SELECT FROM pg_tables WHERE schemaname = $1 AND tablename = 'installation') AS has_tables \
+                 FROM pg_namespace WHERE nspname = $1",
+            );
+            let present = connection.exchange(None, &[present.with(schema.clone())], None).await?;
+            // `IF NOT EXISTS` would need the right to create schemas even if this one exists.
+            let script = match present[0].first() {
+                Some(row) if column(row, "has_tables") == Ok(true) => return Ok(Vec::new()),
+                Some(_) => SCHEMA.to_owned(),
+                None => format!("CREATE SCHEMA \"{schema}\"; {SCHEMA}"),
+            };
+            connection.exchange(Some(&script), &[], Some("COMMIT")).await?;
+            let tables =
+                SCHEMA.lines().filter_map(|line| line.strip_prefix("CREATE TABLE ")?.split(' ').next());
+            Ok(tables.map(str::to_owned).collect())
+        };
+        create.await.map_err(|mut failure: Failure| {
+            if failure.cause == Cause::Refused {
+                let user = &connector.access.url.user;
+                failure.reason += &format!(
+                    "; it needs a schema of its own: CREATE SCHEMA {schema} AUTHORIZATION \"{user}\""
+                );
+            }
+            failure.while_opening(store)
+        })
+    })
+}
+
+/// One host of a URL.
+#[derive(Debug)]
+pub struct HostState {
+    pub name: String,
+    /// The error says why it does not answer.
+    pub report: Result<Report, String>,
+}
+
+pub fn examine(access: Access, clock: SharedClock) -> BoxFuture<'static, Result<Vec<HostState>, OpenError>> {
+    Box::pin(async move {
+        let connector = &Connector::new(access, clock)?;
+        let report = |host| async move {
+            let mut connection =
+                connector.connect(host, TargetSessionAttrs::Any).await.map_err(|failure| failure.reason)?;
+            let asked = connector.clock.now();
+            let answers =
+                connection.transact(&[Report::statement()]).await.map_err(|failure| failure.reason)?;
+            Report::read(&answers[0], asked, connector.clock.now()).map_err(|error| error.to_string())
+        };
+        let url = &connector.access.url;
+        let state = |host| async move { HostState { name: url.host_name(host), report: report(host).await } };
+        Ok(join_all((0..url.hosts.len()).map(state)).await)
+    })
+}

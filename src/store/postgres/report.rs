@@ -1,0 +1,144 @@
+//! What a server says of its durability, and what that means beside the operator's declaration.
+
+use pd_base::config::Replication;
+use pd_base::time::Timestamp;
+use tokio_postgres::Row;
+
+use super::statement::{Statement, column};
+use crate::journal::Error;
+
+const VERSION_MIN: i32 = 150_000;
+/// Before it, commits just after a start could skip the wait for the standby.
+const VERSION_15_SAFE: i32 = 150_013;
+
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Report {
+    /// As `server_version_num`.
+    pub version: i32,
+    pub is_standby: bool,
+    pub fsync: bool,
+    pub full_page_writes: bool,
+    /// `synchronous_standby_names`; empty: commits wait for nobody.
+    pub standby_names: String,
+    /// The names of the connected standbys. Their states are hidden from a plain role.
+    pub standbys: Vec<String>,
+    /// Milliseconds that its clock is ahead of this process's.
+    pub ahead_ms: i64,
+}
+
+impl Report {
+    pub(super) fn statement() -> Statement {
+        Statement::new(
+            "SELECT current_setting('server_version_num')::int AS version, pg_is_in_recovery() AS is_standby, \
+             current_setting('fsync')::boolean AS fsync, current_setting('full_page_writes')::boolean AS full_page_writes, \
+             current_setting('synchronous_standby_names') AS standby_names, \
+             ARRAY(SELECT coalesce(application_name, '') FROM pg_stat_replication ORDER BY 1) AS standbys, \
+             (extract(epoch FROM clock_timestamp()) * 1000)::bigint AS now",
+        )
+    }
+
+    /// The server has read its clock between `asked` and `answered`.
+    pub(super) fn read(rows: &[Row], asked: Timestamp, answered: Timestamp) -> Result<Self, Error> {
+        let row = rows
+            .first()
+            .ok_or_else(|| Error::Damaged("the server does not report its settings".to_owned()))?;
+        let now: i64 = column(row, "now")?;
+        Ok(Self {
+            version: column(row, "version")?,
+            is_standby: column(row, "is_standby")?,
+            fsync: column(row, "fsync")?,
+            full_page_writes: column(row, "full_page_writes")?,
+            standby_names: column(row, "standby_names")?,
+            standbys: column(row, "standbys")?,
+            ahead_ms: now - now.max(asked.as_millis()).min(answered.as_millis()),
+        })
+    }
+
+    /// As people write it: `15.18`.
+    pub fn release(&self) -> String {
+        format!("{}.{}", self.version / 10_000, self.version % 10_000)
+    }
+
+    /// Why no server of `pd` starts on it.
+    pub fn refusal(&self) -> Option<String> {
+        if self.version < VERSION_MIN {
+            return Some(format!("it is PostgreSQL {}, and pd needs 15 or later", self.release()));
+        }
+        (!self.fsync)
+            .then(|| "`fsync` is off, so a power failure loses accepted events: turn it on".to_owned())
+    }
+
+    /// Why accepted events are less safe than was declared.
+    pub fn risk(&self, declared: Replication) -> Option<String> {
+        let is_alone = declared == Replication::Standby && self.standby_names.trim().is_empty();
+        let alone = || {
+            "the database has no synchronous standby, so what is accepted now is on one machine only: set \
+             `synchronous_standby_names`, or declare another `replication` in [store.postgres]"
+                .to_owned()
+        };
+        self.refusal().or_else(|| is_alone.then(alone))
+    }
+
+    /// What could be better.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if !self.full_page_writes {
+            warnings.push(
+                "`full_page_writes` is off: that is safe only on storage that never tears a page".to_owned(),
+            );
+        }
+        if (VERSION_MIN..VERSION_15_SAFE).contains(&self.version) {
+            warnings.push(
+                "before 15.13, commits just after a start may not wait for the standby: update".to_owned(),
+            );
+        }
+        warnings
+    }
+
+    /// What the installation survives, if there is no [`risk`](Self::risk).
+    pub fn survives(&self, declared: Replication) -> String {
+        match declared {
+            Replication::Standby if self.standbys.len() > 1 => format!(
+                "survives the loss of the primary if a standby is promoted that has its last commit: commits wait for \
+                 `{}`, and one of {} may be behind",
+                self.standby_names,
+                self.standbys.join(", ")
+            ),
+            Replication::Standby => format!(
+                "survives the loss of the primary, once its standby is promoted: commits wait for `{}`",
+                self.standby_names
+            ),
+            Replication::Storage => {
+                "survives the loss of the primary if its storage is replicated as declared: pd cannot see that".to_owned()
+            }
+            Replication::None => {
+                "survives a crash and a power failure, but not the loss of the database's machine: a failover may lose \
+                 accepted events"
+                    .to_owned()
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_declaration_decides_whether_a_missing_standby_is_a_risk() {
+        let alone = Report { version: 150_018, fsync: true, full_page_writes: true, ..Report::default() };
+        let paired = Report { standby_names: "*".to_owned(), ..alone.clone() };
+        for (report, declared, risk) in [
+            (paired.clone(), Replication::Standby, None),
+            (alone.clone(), Replication::Standby, Some("no synchronous standby")),
+            (alone.clone(), Replication::Storage, None),
+            (alone.clone(), Replication::None, None),
+            (Report { fsync: false, ..alone }, Replication::None, Some("fsync")),
+            (Report { version: 140_012, ..paired }, Replication::Standby, Some("14.12")),
+        ] {
+            let found = report.risk(declared);
+            assert_eq!(found.is_some(), risk.is_some(), "{report:?}");
+            assert!(found.unwrap_or_default().contains(risk.unwrap_or_default()), "{report:?}");
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! A statement with its values, and the columns of its rows.
+
+use std::borrow::Cow;
+
+use tokio_postgres::Row;
+use tokio_postgres::types::{FromSql, ToSql, Type};
+use uuid::Uuid;
+
+use crate::journal::{Error, Seq};
+
+/// A fence that is passed if the SQL condition holds. Its few rows bound the backends that can wait for a standby: a
+/// later fence on the same row ends at its `lock_timeout`.
+macro_rules! fence_if {
+    ($condition:literal) => {
+        concat!(
+            "INSERT INTO fence SELECT pg_backend_pid() % 8, 0 WHERE ",
+            $condition,
+            " ON CONFLICT (lane) DO UPDATE SET passed = fence.passed + 1"
+        )
+    };
+}
+pub(super) use fence_if;
+
+pub(super) struct Statement {
+    pub(super) sql: Cow<'static, str>,
+    values: Vec<(Box<dyn ToSql + Send + Sync>, Type)>,
+}
+
+impl Statement {
+    pub(super) fn new(sql: impl Into<Cow<'static, str>>) -> Self {
+        Self { sql: sql.into(), values: Vec::new() }
+    }
+
+    /// Goes last in its transaction, which then holds the fence's row for no longer than its commit.
+    pub(super) fn fence() -> Self {
+        Self::new(fence_if!("true"))
+    }
+
+    /// Adds the next of `$1`, `$2`, …
+    pub(super) fn with<T: Value>(mut self, value: T) -> Self {
+        self.values.push((Box::new(value), T::TYPE));
+        self
+    }
+
+    pub(super) fn with_slot(self, slot: Seq) -> Self {
+        self.with(i64::try_from(slot.0).unwrap_or(i64::MAX))
+    }
+
+    pub(super) fn values(&self) -> Vec<(&(dyn ToSql + Sync), Type)> {
+        self.values.iter().map(|(value, of_type)| (&**value as _, of_type.clone())).collect()
+    }
+}
+
+/// A value whose type is sent with it, which saves the round trip that would prepare the statement.
+pub(super) trait Value: ToSql + Send + Sync + 'static {
+    const TYPE: Type;
+}
+
+macro_rules! values {
+    ($($rust:ty => $sql:ident,)+) => { $(impl Value for $rust { const TYPE: Type = Type::$sql; })+ };
+}
+
+values! {
+    bool => BOOL,
+    i32 => INT4,
+    i64 => INT8,
+    String => TEXT,
+    Uuid => UUID,
+    Vec<u8> => BYTEA,
+    Vec<i32> => INT4_ARRAY,
+    Vec<i64> => INT8_ARRAY,
+    Vec<Uuid> => UUID_ARRAY,
+    Vec<Vec<u8>> => BYTEA_ARRAY,
+}
+
+pub(super) fn column<'a, T: FromSql<'a>>(row: &'a Row, name: &str) -> Result<T, Error> {
+    row.try_get(name).map_err(|error| Error::Damaged(format!("the column {name}: {error}")))
+}
+
+/// A `bigint` that is never negative.
+pub(super) fn unsigned(row: &Row, name: &str) -> Result<u64, Error> {
+    column(row, name).map(i64::cast_unsigned)
+}

@@ -1,0 +1,317 @@
+//! An open database: its transactions, what is known of its primary, and the stop after a loss.
+//!
+//! Only the ids of entries prove that a database has lost some: its timeline and its position also change when nothing
+//! is lost. The process that notices it says so in the table `installation`. From then on no process appends, also none
+//! that starts later, until a recovery begins a new generation. A process belongs to the generation of its start.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use pd_base::clock::SharedClock;
+use pd_base::config::Replication;
+use pd_base::ids::SharedIds;
+use pd_base::latency_window::LatencyWindow;
+use pd_base::mutex::Mutex;
+use tokio::sync::watch;
+use tokio_postgres::Row;
+use uuid::Uuid;
+
+use super::connection::{Access, Answers, Connection, Connector, Request};
+use super::failure::{Cause, Failure, OpenError};
+use super::primary::{Link, Primary, find};
+use super::report::Report;
+use super::statement::{Statement, column};
+use crate::journal::Error;
+use crate::journal::FailureKind::NotDone;
+
+/// The version of `schema.sql`.
+const SCHEMA_VERSION: i32 = 1;
+/// How often the primary has to pass a fence.
+const PROBE_EVERY: Duration = Duration::from_secs(2);
+
+/// What a store is opened for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Purpose {
+    Serving,
+    /// Works while a loss stops all others.
+    Repairing,
+    /// Reads everything as of the moment when it was opened, on one connection, and writes nothing.
+    Reading,
+}
+
+/// Why a process no longer uses a database.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum Halt {
+    #[error(
+        "the database has lost entries, so pd has stopped: {0}. `pd recover --apply` continues with what is there"
+    )]
+    Lost(String),
+    #[error("the database was recovered or restored, so this process has to start again")]
+    Replaced,
+}
+
+pub struct Store {
+    pub(crate) clock: SharedClock,
+    pub(crate) ids: SharedIds,
+    pub(super) purpose: Purpose,
+    primary: Primary,
+    /// The open transaction of [`Purpose::Reading`]; `None` once it has failed.
+    moment: tokio::sync::Mutex<Option<Connection>>,
+    generation: OnceLock<Uuid>,
+    report: Mutex<Report>,
+    halt: watch::Sender<Option<Halt>>,
+    pub(super) appends: Mutex<LatencyWindow<256>>,
+}
+
+impl fmt::Debug for Store {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.primary.connector.access.url.fmt(f)
+    }
+}
+
+impl Store {
+    /// Finds the primary, and checks it and its tables. A store that has lost entries is opened, and halted.
+    pub fn open(
+        access: Access,
+        purpose: Purpose,
+        clock: SharedClock,
+        ids: SharedIds,
+    ) -> BoxFuture<'static, Result<Arc<Self>, OpenError>> {
+        Box::pin(async move {
+            let name = access.url.to_string();
+            let store = Self {
+                primary: Primary::new(Connector::new(access, Arc::clone(&clock))?, Arc::clone(&ids)),
+                clock,
+                ids,
+                purpose,
+                moment: tokio::sync::Mutex::default(),
+                generation: OnceLock::new(),
+                report: Mutex::default(),
+                halt: watch::Sender::new(None),
+                appends: Mutex::default(),
+            };
+            store.begin().await.map_err(|failure| failure.while_opening(name))?;
+            Ok(Arc::new(store))
+        })
+    }
+
+    async fn begin(&self) -> Result<(), Failure> {
+        if self.purpose == Purpose::Reading {
+            // A fence tells the primary from a deposed one; but one that has lost its standby can still be backed up.
+            let (_, mut connection) = match find(&self.primary.connector, &[Statement::fence()]).await {
+                Ok(found) => found,
+                Err(_) => find(&self.primary.connector, &[]).await?,
+            };
+            let moment = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY; \
+                          SET LOCAL idle_in_transaction_session_timeout = '10min'";
+            connection.begin_with(moment).await?;
+            *self.moment.lock().await = Some(connection);
+        }
+        self.probe().await?;
+        let refusal = self.report().refusal().filter(|_| self.purpose != Purpose::Reading);
+        refusal.map_or(Ok(()), |reason| Err(Failure::new(reason, NotDone, Cause::Refused)))
+    }
+
+    /// Runs the statements as one transaction, unless the store has halted.
+    pub(super) async fn transact(
+        &self,
+        statements: Vec<Statement>,
+        fence: Option<Statement>,
+    ) -> Result<Answers, Error> {
+        self.check_running()?;
+        Ok(self.run(statements, fence).await?)
+    }
+
+    /// The rows of a statement that nothing depends on, or that only reads what a proven entry names.
+    pub(super) async fn query(&self, statement: Statement) -> Result<Vec<Row>, Error> {
+        Ok(self.transact(vec![statement], None).await?.swap_remove(0))
+    }
+
+    /// The rows of a small read that names its schema; `None` within one moment, where that saves nothing.
+    pub(super) async fn peek(&self, statement: Statement) -> Result<Option<Vec<Row>>, Error> {
+        self.check_running()?;
+        if self.purpose == Purpose::Reading {
+            return Ok(None);
+        }
+        Ok(self.primary.run(Request::Peek(&statement)).await?.pop())
+    }
+
+    pub(super) fn schema(&self) -> &str {
+        &self.primary.connector.access.url.schema
+    }
+
+    /// Runs the statements and a fence.
+    pub(super) async fn fenced(&self, statements: Vec<Statement>) -> Result<Answers, Error> {
+        self.transact(statements, Some(Statement::fence())).await
+    }
+
+    async fn run(
+        &self,
+        mut statements: Vec<Statement>,
+        fence: Option<Statement>,
+    ) -> Result<Answers, Failure> {
+        if self.purpose != Purpose::Reading {
+            statements.extend(fence);
+            return self.primary.run(Request::Transaction(&statements)).await;
+        }
+        let mut moment = self.moment.lock().await;
+        let ended =
+            || Failure::new("the connection broke while the store was read", NotDone, Cause::Disconnected);
+        let mut connection = moment.take().ok_or_else(ended)?;
+        let answers = connection.exchange(None, &statements, None).await?;
+        *moment = Some(connection);
+        Ok(answers)
+    }
+
+    pub(super) fn check_running(&self) -> Result<(), Error> {
+        let halt = self.halt().filter(|_| self.purpose == Purpose::Serving);
+        halt.map_or(Ok(()), |halt| Err(Error::unavailable(halt, NotDone)))
+    }
+
+    /// Passes a fence, learns the primary's settings, and exchanges with other processes whether entries were lost.
+    pub(super) async fn probe(&self) -> Result<(), Failure> {
+        let mut statements =
+            vec![Report::statement(), Statement::new("SELECT version, generation, loss FROM installation")];
+        if let Some(Halt::Lost(loss)) = self.halt() {
+            let record =
+                Statement::new("UPDATE installation SET loss = $1 WHERE generation = $2 AND loss IS NULL");
+            statements.push(record.with(loss).with(self.generation()));
+        }
+        let asked = self.clock.now();
+        let answers = self.run(statements, Some(Statement::fence())).await?;
+        let learn = || {
+            *self.report.lock() = Report::read(&answers[0], asked, self.clock.now())?;
+            let row = answers[1]
+                .first()
+                .ok_or_else(|| Error::Damaged("the table `installation` is empty".to_owned()))?;
+            Ok((column::<i32>(row, "version")?, column::<Uuid>(row, "generation")?, column(row, "loss")?))
+        };
+        let refused = |reason: String| Failure::new(reason, NotDone, Cause::Refused);
+        let (version, generation, loss) = learn().map_err(|error: Error| refused(error.to_string()))?;
+        if version != SCHEMA_VERSION {
+            return Err(refused("its tables are those of a newer release of pd: install that".to_owned()));
+        }
+        if generation != *self.generation.get_or_init(|| generation) {
+            self.halt.send_replace(Some(Halt::Replaced));
+        } else if let Some(loss) = loss {
+            self.stop(loss);
+        }
+        Ok(())
+    }
+
+    fn stop(&self, loss: String) {
+        self.halt.send_if_modified(|halt| {
+            let is_new = halt.is_none();
+            if is_new && self.purpose == Purpose::Serving {
+                tracing::error!("{}", Halt::Lost(loss.clone()));
+            }
+            halt.get_or_insert(Halt::Lost(loss));
+            is_new
+        });
+    }
+
+    /// Stops this process at once, and all others as soon as the database has that. Returns the error for the caller.
+    pub(super) async fn report_loss(&self, loss: String) -> Error {
+        self.stop(loss.clone());
+        // The next probe repeats it.
+        let _ = self.probe().await;
+        Error::unavailable(self.halt().unwrap_or(Halt::Lost(loss)), NotDone)
+    }
+
+    /// Stops all processes for this reason, unless they are stopped already.
+    pub fn stop_processes(&self, reason: String) -> BoxFuture<'_, Result<(), Error>> {
+        self.stop(reason);
+        Box::pin(async move { Ok(self.probe().await?) })
+    }
+
+    /// Begins a new generation: processes that still run start again.
+    pub fn resume(&self) -> BoxFuture<'_, Result<(), Error>> {
+        let resume = Statement::new("UPDATE installation SET generation = gen_random_uuid(), loss = NULL");
+        Box::pin(async move { self.fenced(vec![resume]).await.map(drop) })
+    }
+
+    /// Removes all data of the installation.
+    pub fn clear(&self) -> BoxFuture<'_, Result<(), Error>> {
+        let clear = "TRUNCATE journal, entry, snapshot, snapshot_part, archived, archived_key, archived_event, process";
+        Box::pin(async move { self.fenced(vec![Statement::new(clear)]).await.map(drop) })
+    }
+
+    /// Probes the primary regularly, for as long as it is polled: an idle process would never leave a deposed one.
+    pub fn watch(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            loop {
+                self.clock.sleep(PROBE_EVERY).await;
+                if let Err(failure) = self.probe().await {
+                    tracing::debug!(reason = failure.reason, "the database does not pass a fence");
+                }
+                if let Link::Found(pool) = &*self.primary.link.borrow() {
+                    pool.grow();
+                }
+            }
+        })
+    }
+
+    /// Why nothing can be stored at present.
+    pub fn problem(&self) -> Option<String> {
+        let away = || match &*self.primary.link.borrow() {
+            Link::Away(failure) => Some(Error::from(failure.clone()).to_string()),
+            Link::Found(_) | Link::Unknown => None,
+        };
+        self.halt().map(|halt| halt.to_string()).or_else(away)
+    }
+
+    /// Calls `changed` now, and whenever [`problem`](Self::problem) or [`halt`](Self::halt) may have changed. Never ends.
+    pub fn follow_problem<'a>(&'a self, changed: &'a (dyn Fn() + Sync)) -> BoxFuture<'a, ()> {
+        let (mut link, mut halt) = (self.primary.link.subscribe(), self.halt.subscribe());
+        Box::pin(async move {
+            loop {
+                changed();
+                tokio::select! {
+                    _ = link.changed() => {}
+                    _ = halt.changed() => {}
+                }
+            }
+        })
+    }
+
+    /// Returns when the database has begun another generation.
+    pub fn replaced(&self) -> BoxFuture<'_, ()> {
+        Box::pin(
+            async move { drop(self.halt.subscribe().wait_for(|halt| *halt == Some(Halt::Replaced)).await) },
+        )
+    }
+
+    pub fn halt(&self) -> Option<Halt> {
+        self.halt.borrow().clone()
+    }
+
+    /// The host in use.
+    pub fn primary(&self) -> Option<String> {
+        let Link::Found(pool) = &*self.primary.link.borrow() else { return None };
+        Some(self.primary.connector.access.url.host_name(pool.host))
+    }
+
+    /// What the primary said at the last probe.
+    pub fn report(&self) -> Report {
+        self.report.lock().clone()
+    }
+
+    pub fn declared_replication(&self) -> Replication {
+        self.primary.connector.access.settings.replication
+    }
+
+    /// Why accepted events are less safe than was declared.
+    pub fn risk(&self) -> Option<String> {
+        self.report().risk(self.declared_replication())
+    }
+
+    pub fn write_p99(&self) -> Duration {
+        self.appends.lock().percentile(99)
+    }
+
+    pub(super) fn generation(&self) -> Uuid {
+        self.generation.get().copied().unwrap_or_default()
+    }
+}

@@ -1,0 +1,65 @@
+//! Two servers on PostgreSQL under load, while one of them or their database fails.
+
+use pd_base::clock::{Clock as _, SystemClock};
+
+use super::figures::{Figures, Impact, Times};
+use super::load_senders::LoadSenders;
+use super::{Installation, Pace};
+
+/// Kills the server that does the work, and starts it again later.
+pub fn kill_server(installation: &mut Installation, pace: &Pace) -> Figures {
+    under_load(installation, ("server-killed", Impact::StaysUp), pace, |installation, load| {
+        let worker = installation.worker();
+        installation.servers[worker].kill9();
+        std::thread::sleep(pace.during);
+        installation.servers[worker].up();
+        load.redirect(installation.addresses());
+        Some(worker)
+    })
+}
+
+/// `outage` does something to the database, and returns when that takes commits again.
+pub fn interrupt_database(
+    installation: &mut Installation,
+    name: &'static str,
+    pace: &Pace,
+    outage: impl FnOnce(),
+) -> Figures {
+    under_load(installation, (name, Impact::Outage), pace, |_, _| {
+        outage();
+        None
+    })
+}
+
+/// `failure` returns the server that it has affected.
+fn under_load(
+    installation: &mut Installation,
+    (name, impact): (&'static str, Impact),
+    pace: &Pace,
+    failure: impl FnOnce(&mut Installation, &LoadSenders) -> Option<usize>,
+) -> Figures {
+    installation.wait_ready();
+    let (clock, routing_keys) = (SystemClock::new(), [installation.context().routing_key.clone()]);
+    let began = clock.now();
+    let load = LoadSenders::start(
+        installation.addresses(),
+        &routing_keys,
+        &format!("{name}-{}", began.as_millis()),
+        pace,
+    );
+    std::thread::sleep(pace.before);
+    let broken = clock.now();
+    let down = failure(installation, &load);
+    let mended = clock.now();
+    // However slow the machine is, the load goes on until the servers have found the database.
+    installation.wait_ready();
+    std::thread::sleep(pace.after);
+    let stopped = clock.now();
+    Figures::collect(
+        installation,
+        (name, impact),
+        &load.finish(),
+        down,
+        &Times { began, broken, mended, stopped },
+    )
+}
