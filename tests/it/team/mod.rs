@@ -6,6 +6,7 @@ mod calendars;
 mod changes;
 mod in_chromium;
 mod month;
+mod moving;
 mod oidc;
 mod push;
 mod sign_in;
