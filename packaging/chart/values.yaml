@@ -11,6 +11,9 @@ config: ""
 # Name of a Secret whose keys become files in /etc/pd/secrets, for `token_file` and its like.
 secret: ""
 
+# More than one needs a shared store in `config`, and the installation's key file as `key` in `secret`.
+replicas: 1
+
 storage:
   size: 10Gi
   # Default: that of the cluster.

@@ -1,11 +1,14 @@
+{{- $shared := regexMatch "(?m)^[^#]*(postgres|postgresql|cassandra)://" .Values.config }}
+{{- if and (gt (int .Values.replicas) 1) (not (and $shared .Values.secret)) }}
+{{- fail "stores in files belong to one process: for more replicas, name a database in config, and a secret with the key" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "pd.labels" . | nindent 4 }}
 spec:
-  # Stores in files belong to one process.
-  replicas: 1
+  replicas: {{ .Values.replicas }}
   serviceName: {{ .Release.Name }}
   selector:
     matchLabels: {{- include "pd.labels" . | nindent 6 }}
@@ -30,9 +33,21 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      {{- if gt (int .Values.replicas) 1 }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "pd.labels" . | nindent 18 }}
+      initContainers:
+        - name: init
+          args: [store, init, --key-file, /etc/pd/secrets/key]
+          {{- include "pd.container" . | nindent 10 }}
+      {{- end }}
       containers:
         - name: pd
-          image: "{{ required "set image.repository to where you have pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          {{- include "pd.container" . | nindent 10 }}
           ports:
             - name: http
               containerPort: 7433
@@ -40,23 +55,6 @@ spec:
           readinessProbe:
             tcpSocket:
               port: http
-          resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
-          volumeMounts:
-            - name: data
-              mountPath: /data
-            - name: config
-              mountPath: /etc/pd/pd.toml
-              subPath: pd.toml
-            {{- if .Values.secret }}
-            - name: secrets
-              mountPath: /etc/pd/secrets
-              readOnly: true
-            {{- end }}
       volumes:
         - name: config
           configMap:
