@@ -2,7 +2,9 @@
 //!
 //! `cargo bench --bench datacenter [-- SCENARIO…] [--rate N] [--seconds N] [--asleep N]` prints a line for each
 //! scenario; all of them by default. `--rate` is the number of events per second for each server. `--drills SECONDS`
-//! runs each drill of `pd drill` for so long instead, and prints its report. The exit code is 1 if anything was lost or
+//! runs each drill of `pd drill` for so long instead, and prints its report. `--store postgres` runs two servers on three
+//! nodes of Patroni instead: a server is killed, the primary is switched over, and then its node is killed.
+//! The exit code is 1 if anything was lost or
 //! repeated, or a bound was exceeded, and 2 if a scenario is unknown.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
@@ -11,6 +13,8 @@ use std::time::Duration;
 
 use pd_kit::cluster::{Cluster, Speed};
 use pd_kit::datacenter::{Failure, Installation, Pace, drill, run};
+use pd_kit::datacenter::{Figures, on_postgres};
+use pd_kit::postgres::Patroni;
 
 /// Senders for each server.
 const SENDERS: usize = 16;
@@ -38,6 +42,9 @@ fn main() -> ExitCode {
         asleep: seconds("--asleep", 60),
         after: Duration::from_secs(10),
     };
+    if arguments.windows(2).any(|two| two == ["--store", "postgres"]) {
+        return on_patroni(&pace);
+    }
     let cluster = match Cluster::start(Speed::Work) {
         Ok(cluster) => cluster,
         Err(missing) => {
@@ -55,17 +62,35 @@ fn main() -> ExitCode {
             println!("{}: not run: network namespaces need root and iproute2", failure.name());
             continue;
         }
-        let figures = run(&cluster, &mut installation, failure, &pace);
-        println!("{figures}");
-        for broken in figures.broken() {
-            held = false;
-            println!("{}: BROKEN: {broken}", failure.name());
-        }
-        if std::env::var_os("PD_BENCH_LOGS").is_some() {
-            println!("{}", installation.said());
-        }
+        held &= report(&run(&cluster, &mut installation, failure, &pace), &installation);
     }
     if held { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Prints the figures, and returns whether all promises and bounds have held.
+fn report(figures: &Figures, installation: &Installation) -> bool {
+    println!("{figures}");
+    let broken = figures.broken();
+    broken.iter().for_each(|broken| println!("BROKEN: {broken}"));
+    if std::env::var_os("PD_BENCH_LOGS").is_some() {
+        println!("{}", installation.said());
+    }
+    broken.is_empty()
+}
+
+fn on_patroni(pace: &Pace) -> ExitCode {
+    let Some(patroni) = Patroni::start() else { return ExitCode::FAILURE };
+    let mut installation = Installation::on_postgres(&patroni.new_url(), "");
+    let figures = [
+        on_postgres::kill_server(&mut installation, pace),
+        on_postgres::interrupt_database(&mut installation, "switchover", pace, || patroni.switch_over()),
+        {
+            patroni.wait_until_whole();
+            on_postgres::interrupt_database(&mut installation, "failover", pace, || patroni.kill_primary())
+        },
+    ];
+    let broken = figures.iter().filter(|figures| !report(figures, &installation)).count();
+    if broken == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Runs each drill on the server beside the first datacenter.

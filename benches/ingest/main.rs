@@ -4,7 +4,8 @@
 //! per line. The parts are `accept`, `retry`, `overload`, `webhook`, `doors`, `mail` and `idle`; all by default. Three have
 //! bounds, and the exit code is 1 if one is exceeded. `--store cassandra` runs other parts on five Cassandra nodes
 //! instead: accepting alone and the complete pipeline, compared with plain inserts; statements, deleted rows, and
-//! idling for `--idle` seconds (then 60 by default).
+//! idling for `--idle` seconds (then 60 by default). `--store postgres` runs on a primary with a synchronous standby:
+//! accepting compared with plain inserts, and the size of the tables under a steady load.
 //!
 //! The server is configured as on a first start: one user whose only contact method is the console, and `pd serve`
 //! started on a terminal, so that each incident's page is printed there. This is compared with a start without a
@@ -14,6 +15,7 @@
 
 mod comparator;
 mod overload;
+mod postgres;
 mod quorum;
 mod receiver;
 mod senders;
@@ -87,6 +89,9 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let options = Options::read(&arguments);
+    if arguments.windows(2).any(|two| two == ["--store", "postgres"]) {
+        return if postgres::run(&options) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    }
     if options.cassandra {
         quorum::run(&options);
         return ExitCode::SUCCESS;

@@ -115,7 +115,7 @@ fn accepting_alone(cluster: &Cluster, installation: &mut Installation, options: 
     load::run(&plan(options.connections, &rig.context().address, server::template(rig), end))
 }
 
-fn print_load(name: &str, load: &Load) {
+pub(crate) fn print_load(name: &str, load: &Load) {
     figure(&format!("{name}, events a second"), format!("{:.0}", load.rate()));
     figure(&format!("{name}, p50"), millis(load.latency(0.5)));
     figure(&format!("{name}, p99"), millis(load.latency(0.99)));
