@@ -32,7 +32,8 @@ pub struct PeerSettings {
     /// or for this many times the p99 of this process's appends, if that is longer,
     pub stall_p99_factor: u32,
     /// but for no longer than this, however slow the store is, as callers wait. If two processes work at once, only one
-    /// append succeeds, so a mistake costs one append.
+    /// append succeeds, so a mistake costs one append. The loss of a datacenter makes some appends slow, too, so this is
+    /// the time that counts then.
     pub stall_timeout_max: Duration,
     /// p99 of this process's appends elsewhere, such as at its door; zero: unknown.
     pub append_p99: watch::Receiver<Duration>,
@@ -47,9 +48,9 @@ impl PeerSettings {
         Self {
             poll: Duration::from_millis(200),
             check_interval: Duration::from_secs(1),
-            stall_timeout: Duration::from_secs(5),
+            stall_timeout: Duration::from_secs(2),
             stall_p99_factor: 20,
-            stall_timeout_max: Duration::from_secs(9),
+            stall_timeout_max: Duration::from_secs(3),
             append_p99,
             clock_is_off,
             dead_peers: DeadPeers::default(),

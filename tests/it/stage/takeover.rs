@@ -15,7 +15,7 @@ use super::counting_stage::CountingStage;
 use super::fixture::{Fixture, Running, SENDER, eager_settings};
 
 /// Another process takes the work over within this time.
-pub(super) const TAKEOVER: Duration = Duration::from_secs(15);
+pub(super) const TAKEOVER: Duration = Duration::from_secs(7);
 
 const PROCESSES: [u32; 3] = [1, 2, 3];
 
@@ -236,7 +236,7 @@ async fn a_timer_of_a_process_that_died_rings_once() {
     all.remove(&first).unwrap().kill().await;
     world.wait_until("it rings", || all.values().all(|it| it.state().timers.is_empty())).await;
     let late = world.clock.now().since(at);
-    assert!(late > Duration::from_secs(4) && late < TAKEOVER, "{late:?} late");
+    assert!(late > Duration::from_millis(1500) && late < TAKEOVER, "{late:?} late");
     assert_eq!(appends(&all).iter().sum::<u64>(), 1);
     for (_, running) in all {
         running.stop().await;
@@ -259,7 +259,7 @@ async fn a_process_whose_clock_is_off_steps_in_last() {
         let began = world.clock.monotonic();
         world.wait_until("it is counted", || off.counted() == 2).await;
         let took = world.clock.monotonic() - began;
-        assert!(took >= Duration::from_secs(10) && took < TAKEOVER, "seed {seed}: {took:?}");
+        assert!(took >= Duration::from_secs(4) && took < TAKEOVER, "seed {seed}: {took:?}");
         off.stop().await;
     }
 }

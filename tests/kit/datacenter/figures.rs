@@ -17,7 +17,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(180);
 const IMPACT_MAX: Duration = Duration::from_secs(5);
 const ACCEPT_P999_MAX: Duration = Duration::from_secs(3);
 const ACCEPT_MAX: Duration = Duration::from_secs(5);
-const TAKEOVER_MAX: Duration = Duration::from_secs(15);
+const TAKEOVER_MAX: Duration = Duration::from_secs(8);
 const PAGE_MAX: Duration = Duration::from_secs(30);
 const RECOVERED_MAX: Duration = Duration::from_secs(10);
 
