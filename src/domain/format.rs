@@ -32,6 +32,9 @@ pub const PRODUCTION: u16 = 6;
 /// The first format with zones of layers, notices, users who are away, cover, standing subscriptions and sessions.
 pub const DAILY_LIFE: u16 = 6;
 
+/// The first format in which stores in files compress their entries.
+pub const PACKED_FORMAT: u16 = 6;
+
 /// The first format with Web Push and boards.
 pub const APP: u16 = 6;
 

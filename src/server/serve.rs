@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use pd_base::clock::{Offset, SharedClock, SystemClock, within};
 use pd_base::ids::{SharedIds, SystemIds};
+use pd_domain::format::PACKED_FORMAT;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::drill::records::Records;
 use pd_pipeline::drill::run::Drills;
@@ -343,6 +344,12 @@ impl Server {
             backup: Arc::clone(&options.backup),
             problem: self.problem.clone(),
         };
+        let (files, mut state) = (self.stores.files.clone(), self.incidents.state.clone());
+        tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
+            if state.wait_for(|state| state.format >= PACKED_FORMAT).await.is_ok() {
+                files.iter().for_each(|file| file.start_packing());
+            }
+        }));
         // A backup takes long; events come in and pages go out meanwhile.
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(upgrade.run(first.is_some())));
         Ok(first)

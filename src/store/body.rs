@@ -1,6 +1,10 @@
 //! Packs bodies: one byte for the method, then the packed bytes.
 
+use std::cell::RefCell;
+use std::io;
+
 use bytes::Bytes;
+use zstd::bulk::{Compressor, Decompressor};
 
 const PLAIN: u8 = 0;
 const ZSTD: u8 = 1;
@@ -11,10 +15,23 @@ const LEVEL: i32 = 1;
 /// Shorter bodies are stored as they are.
 const PACKED_MIN: usize = 128;
 
+thread_local! {
+    // Setting one up takes longer than a batch of a few events does.
+    static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::default();
+    static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
+}
+
+fn compress(body: &[u8]) -> io::Result<Vec<u8>> {
+    COMPRESSOR.with_borrow_mut(|compressor| {
+        compressor.set_compression_level(LEVEL)?;
+        compressor.compress(body)
+    })
+}
+
 /// Compresses `body` if that makes it shorter.
 pub(crate) fn pack(body: &[u8]) -> Vec<u8> {
     if body.len() >= PACKED_MIN
-        && let Ok(packed) = zstd::bulk::compress(body, LEVEL)
+        && let Ok(packed) = compress(body)
         && packed.len() < body.len()
     {
         return [&[ZSTD], packed.as_slice()].concat();
@@ -34,7 +51,8 @@ pub(crate) fn unpack(packed: &[u8], most: usize) -> Result<Bytes, String> {
             if room > most {
                 return Err(format!("a body of {room} bytes, more than {most}"));
             }
-            zstd::bulk::decompress(body, room)
+            DECOMPRESSOR
+                .with_borrow_mut(|decompressor| decompressor.decompress(body, room))
                 .map(Bytes::from)
                 .map_err(|error| format!("a body that cannot be unpacked: {error}"))
         }

@@ -56,6 +56,8 @@ pub(super) struct Stores {
     pub(super) notify: Arc<dyn JournalStore>,
     pub(super) archive: Arc<dyn Archive>,
     pub(super) kind: StoreKind,
+    /// The journals' stores that are files.
+    pub(super) files: Vec<Arc<SqliteStore>>,
 }
 
 #[derive(Clone)]
@@ -110,7 +112,14 @@ impl Stores {
                 let clusters = Clusters::open(urls, by, appends, shutdown.clone(), controls).await;
                 let clusters = clusters.map_err(Error::Cluster)?;
                 let Clusters { doors, incidents, notify, archive, all } = clusters;
-                Ok(Self { doors, incidents, notify, archive, kind: StoreKind::Clusters(all) })
+                Ok(Self {
+                    doors,
+                    incidents,
+                    notify,
+                    archive,
+                    kind: StoreKind::Clusters(all),
+                    files: Vec::new(),
+                })
             }
         }
     }
@@ -149,6 +158,7 @@ impl Stores {
             notify: timed("notify", &notify),
             archive: Arc::new(archive),
             kind: StoreKind::Files(doors),
+            files: open.into_values().collect(),
         })
     }
 }

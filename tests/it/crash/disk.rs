@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use base64::Engine as _;
 use pd_kit::rig::event;
 use pd_kit::rig::http::Response;
 use pd_kit::rig::load::SentEvent;
 use serde_json::json;
 
 use super::fixture::Fixture;
+use crate::journal::stores::noise;
 
 const SIZE_MIB: usize = 48;
 /// The space that intake leaves to the stages.
@@ -90,7 +92,9 @@ fn world_on(disk: &Path) -> Fixture {
 impl Fixture {
     fn send(&self, sent: &mut Vec<SentEvent>, dedup_key: &str, bytes: usize) -> Response {
         let mut body = event(&self.rig.context().routing_key, "trigger", dedup_key);
-        body["payload"]["custom_details"] = json!({ "filler": "x".repeat(bytes) });
+        // Entries are compressed, so only noise fills a disk.
+        let filler = base64::prelude::BASE64_STANDARD.encode(noise(sent.len() as u64, bytes / 4 * 3));
+        body["payload"]["custom_details"] = json!({ "filler": filler });
         let answer = self.rig.post_event(&body);
         sent.push(SentEvent { dedup_key: dedup_key.to_owned(), status: Some(answer.status) });
         answer

@@ -339,3 +339,26 @@ async fn an_idle_store_touches_nothing() {
     }
     assert_eq!(touched(), before);
 }
+
+#[tokio::test]
+async fn packed_entries_take_less_room_and_count_as_they_were_given() {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, log) = (folder.path().join("pd.db"), journal_name("a"));
+    let alike = |n| Entry { format: u16::MAX, body: "the same again; ".repeat(1000).into(), ..entry(n, 0) };
+    let store = open(&path, Options::default());
+    for n in 0..4 {
+        assert_eq!(store.append(&log, Seq(n), alike(n)).await, Ok(AppendResult::Appended));
+        store.start_packing();
+    }
+    drop(store);
+    let sizes = "SELECT max(length(body)), sum(length(body)) FROM entry";
+    let stored =
+        rusqlite::Connection::open(&path).unwrap().query_row(sizes, [], |row| <(i64, i64)>::try_from(row));
+    assert!(matches!(stored, Ok((16_000, ..16_300))), "only the first is as it came: {stored:?}");
+
+    let store = open(&path, Options::default());
+    assert_eq!(store.extent(&log).await.unwrap().bytes, 64_000);
+    let run = ReadResult::Run { entries: vec![alike(0), alike(1), alike(2)], closed: false };
+    assert_eq!(store.read(&log, Seq(0), 50_000).await, Ok(run));
+    assert_eq!(store.append(&log, Seq(3), entry(9, 1)).await, Ok(AppendResult::Taken(alike(3))));
+}

@@ -37,6 +37,7 @@ impl Deref for Store {
 pub(crate) fn sqlite() -> Store {
     let folder = tempfile::tempdir().unwrap();
     let store = open(&folder.path().join("pd.db"), Options::default());
+    store.start_packing();
     Store { journal: Arc::new(store), _folder: Some(folder), _cluster: None }
 }
 

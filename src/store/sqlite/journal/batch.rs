@@ -32,7 +32,13 @@ pub(super) struct Batch<'a> {
 }
 
 impl Batch<'_> {
-    pub(super) fn append(&mut self, name: &JournalName, at: Seq, entry: &Entry) -> OpResult<AppendResult> {
+    pub(super) fn append(
+        &mut self,
+        name: &JournalName,
+        at: Seq,
+        entry: &Entry,
+        packed: Option<&[u8]>,
+    ) -> OpResult<AppendResult> {
         check_size("entry", entry.body.len())?;
         let Extent { first, next, closed, .. } = self.extent(name);
         if at < first || (at >= next && closed) {
@@ -45,7 +51,7 @@ impl Batch<'_> {
             return Err(not_next(name, at, next).into());
         }
         let mut log = self.open(name)?;
-        tables::insert_entry(self.conn, log.id, at, entry)?;
+        tables::insert_entry(self.conn, log.id, at, entry, packed)?;
         log.extent.next = at.next();
         log.extent.bytes += u64::try_from(entry.body.len()).unwrap_or(0);
         self.keep(name, log);

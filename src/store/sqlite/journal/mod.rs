@@ -22,7 +22,7 @@ mod writer;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
 use async_trait::async_trait;
@@ -39,6 +39,7 @@ use self::error::{read_error, stopped};
 use self::op::{Op, Write};
 use self::tables::{JournalState, JournalStates};
 use self::writer::Writer;
+use crate::body::pack;
 use crate::journal::{
     AppendResult, Entry, Error, Extent, FailureKind, JournalName, JournalStore, ReadResult, Seq, Snapshot,
 };
@@ -97,6 +98,7 @@ pub struct SqliteStore {
     queues: Option<WorkerQueues>,
     journals: watch::Receiver<JournalStates>,
     counters: Arc<Counters>,
+    packs: AtomicBool,
     threads: Vec<JoinHandle<()>>,
     /// Released after the threads have ended.
     _lock: Lockfile,
@@ -145,6 +147,7 @@ impl SqliteStore {
             queues: Some(WorkerQueues { writer, readers }),
             journals: logs,
             counters,
+            packs: AtomicBool::new(false),
             threads,
             _lock: opened.lock,
         })
@@ -156,6 +159,11 @@ impl SqliteStore {
     /// [`Error::Invalid`] if it starts elsewhere and has entries, is closed, or `first` does not start a segment.
     pub async fn begin_at(&self, log: &JournalName, first: Seq) -> Result<(), Error> {
         self.write(log, 0, move |batch, log| batch.begin_at(log, first)).await
+    }
+
+    /// Compresses the entries that are appended from now on. Releases before format 6 cannot read those.
+    pub fn start_packing(&self) {
+        self.packs.store(true, Ordering::Relaxed);
     }
 
     /// Transactions committed since the store was opened.
@@ -236,7 +244,11 @@ impl Drop for SqliteStore {
 #[async_trait]
 impl JournalStore for SqliteStore {
     async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
-        self.write(log, entry.body.len(), move |batch, log| batch.append(log, at, &entry)).await
+        // Here rather than in the writer, which all journals wait for.
+        let packed = self.packs.load(Ordering::Relaxed).then(|| pack(&entry.body));
+        let packed = packed.filter(|packed| packed.len() < entry.body.len());
+        self.write(log, entry.body.len(), move |batch, log| batch.append(log, at, &entry, packed.as_deref()))
+            .await
     }
 
     async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {

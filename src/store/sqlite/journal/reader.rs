@@ -50,7 +50,7 @@ mod tests {
         for at in 0..3 {
             let (id, writer) = (uuid::Uuid::from_u128(at), uuid::Uuid::nil());
             let entry = Entry { id, writer, at: Timestamp::EPOCH, format: 1, body: Bytes::from_static(b"x") };
-            tables::insert_entry(&conn, log, Seq(at.try_into().unwrap()), &entry).unwrap();
+            tables::insert_entry(&conn, log, Seq(at.try_into().unwrap()), &entry, None).unwrap();
         }
         let read = |from| {
             let (first, run) = run_of(&conn, log, Seq(from), 100).unwrap();

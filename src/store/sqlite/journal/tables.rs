@@ -2,16 +2,26 @@
 
 use bytes::Bytes;
 use pd_base::time::Timestamp;
+use rusqlite::types::Type;
 use rusqlite::{Connection, OptionalExtension, Row, params};
 use uuid::Uuid;
 
-use crate::journal::{Entry, Extent, JournalName, Seq, Snapshot};
+use crate::body::unpack;
+use crate::journal::{ENTRY_BYTES_MAX, Entry, Extent, JournalName, Seq, Snapshot};
 
 /// The bits of a row's number that hold the slot.
 const SLOT_BITS: u32 = 40;
 
 /// Slots from here on cannot be stored; at a thousand entries a second that takes 34 years.
 pub(super) const SLOTS_MAX: u64 = 1 << SLOT_BITS;
+
+/// The size of an entry's body as it was given. If the body is packed, `format` has that above its own 16 bits: a column
+/// after the body could not be read without it, and a release that cannot unpack it finds no valid format.
+macro_rules! size {
+    () => {
+        "coalesce(nullif(format >> 16, 0), length(body))"
+    };
+}
 
 /// What is known of a journal without reading its entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -68,9 +78,11 @@ pub(super) fn load_journals(conn: &Connection) -> Result<Result<JournalStates, S
 /// Number of entries from `first` on, the last one's slot, and the total size of their bodies. (The length of a body is
 /// in its row's header, so no body is read.)
 fn held(conn: &Connection, log: i64, first: Seq) -> Result<(u64, Option<Seq>, u64), rusqlite::Error> {
-    conn.prepare_cached(
-        "SELECT count(*), max(slot), coalesce(sum(length(body)), 0) FROM entry WHERE slot >= ?1 AND slot < ?2",
-    )?
+    conn.prepare_cached(concat!(
+        "SELECT count(*), max(slot), coalesce(sum(",
+        size!(),
+        "), 0) FROM entry WHERE slot >= ?1 AND slot < ?2"
+    ))?
     .query_row([row_of(log, first), row_of(log + 1, Seq(0))], |row| {
         let last: Option<i64> = row.get(1)?;
         let last = last.map(|slot| seq(slot & ((1 << SLOT_BITS) - 1)));
@@ -95,13 +107,15 @@ pub(super) fn first_of(conn: &Connection, log: i64) -> Result<Seq, rusqlite::Err
     conn.prepare_cached("SELECT first FROM log WHERE id = ?1")?.query_row([log], |row| row.get(0).map(seq))
 }
 
-/// The slot must be free.
+/// The slot must be free. `packed` is stored instead of the body.
 pub(super) fn insert_entry(
     conn: &Connection,
     log: i64,
     at: Seq,
     entry: &Entry,
+    packed: Option<&[u8]>,
 ) -> Result<(), rusqlite::Error> {
+    let size = packed.map_or(0, |_| i64::try_from(entry.body.len()).expect("an entry is short"));
     conn.prepare_cached(
         "INSERT INTO entry (slot, id, writer, at, format, body) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
     )?
@@ -110,8 +124,8 @@ pub(super) fn insert_entry(
         entry.id.as_bytes().as_slice(),
         entry.writer.as_bytes().as_slice(),
         entry.at.as_millis(),
-        entry.format,
-        entry.body.as_ref(),
+        size << 16 | i64::from(entry.format),
+        packed.unwrap_or(&entry.body),
     ])
     .map(drop)
 }
@@ -137,9 +151,11 @@ pub(super) fn run_from(
 ) -> Result<Vec<Entry>, rusqlite::Error> {
     let (first, after) = (row_of(log, from), row_of(log + 1, Seq(0)));
     // Lengths first: SQLite reads a body as soon as it steps to the row, even one that does not fit any more.
-    let mut lengths = conn.prepare_cached(
-        "SELECT slot, length(body) FROM entry WHERE slot >= ?1 AND slot < ?2 ORDER BY slot",
-    )?;
+    let mut lengths = conn.prepare_cached(concat!(
+        "SELECT slot, ",
+        size!(),
+        " FROM entry WHERE slot >= ?1 AND slot < ?2 ORDER BY slot"
+    ))?;
     let mut rows = lengths.query([first, after])?;
     let (mut end, mut bytes) = (first, 0);
     while let Some(row) = rows.next()? {
@@ -159,8 +175,12 @@ pub(super) fn run_from(
 
 /// Total size of the bodies in `from..to`.
 pub(super) fn bytes_between(conn: &Connection, log: i64, from: Seq, to: Seq) -> Result<u64, rusqlite::Error> {
-    conn.prepare_cached("SELECT coalesce(sum(length(body)), 0) FROM entry WHERE slot >= ?1 AND slot < ?2")?
-        .query_row([row_of(log, from), row_of(log, to)], |row| Ok(row.get::<_, i64>(0)?.unsigned_abs()))
+    conn.prepare_cached(concat!(
+        "SELECT coalesce(sum(",
+        size!(),
+        "), 0) FROM entry WHERE slot >= ?1 AND slot < ?2"
+    ))?
+    .query_row([row_of(log, from), row_of(log, to)], |row| Ok(row.get::<_, i64>(0)?.unsigned_abs()))
 }
 
 /// Deletes at most `rows` entries below `below`. Returns how many it deleted.
@@ -277,12 +297,18 @@ pub(super) fn sweep_snapshots(
 }
 
 fn entry_of(row: &Row<'_>) -> Result<Entry, rusqlite::Error> {
+    let (format, stored) = (row.get::<_, i64>(3)?, row.get_ref(4)?.as_blob()?);
+    let body = match format >> 16 {
+        0 => Bytes::copy_from_slice(stored),
+        _ => unpack(stored, ENTRY_BYTES_MAX)
+            .map_err(|reason| rusqlite::Error::FromSqlConversionFailure(4, Type::Blob, reason.into()))?,
+    };
     Ok(Entry {
         id: Uuid::from_bytes(bytes_16(row, 0)?),
         writer: Uuid::from_bytes(bytes_16(row, 1)?),
         at: Timestamp::from_millis(row.get(2)?),
-        format: row.get(3)?,
-        body: Bytes::copy_from_slice(row.get_ref(4)?.as_blob()?),
+        format: (format & 0xffff) as u16,
+        body,
     })
 }
 
