@@ -14,6 +14,10 @@ const LATEST_KEPT: usize = 450;
 
 /// Appends an entry; truncates the timeline when it is too long.
 pub(super) fn write(incident: &mut Incident, at: Timestamp, agent: Agent, what: LogEntryKind) {
+    // Timelines are most of the state, and most are short: one that doubled would be a third empty.
+    if incident.timeline.len() == incident.timeline.capacity() {
+        incident.timeline.reserve_exact(1 + incident.timeline.len() / 8);
+    }
     incident.timeline.push(LogEntry { at, agent, what });
     if incident.timeline.len() > TIMELINE_MAX {
         truncate(&mut incident.timeline);
