@@ -7,6 +7,8 @@
 //! idling for `--idle` seconds (then 60 by default). `--store postgres` runs on a primary with a synchronous standby:
 //! accepting compared with plain inserts, and the size of the tables under a steady load.
 //!
+//! `--against PROGRAM` compares the whole way with another release, and with Alertmanager if that is installed.
+//!
 //! The server is configured as on a first start: one user whose only contact method is the console, and `pd serve`
 //! started on a terminal, so that each incident's page is printed there. This is compared with a start without a
 //! terminal: each page fails at once and its incident escalates through all levels, which is more than twice the work.
@@ -14,6 +16,7 @@
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
 
 mod comparator;
+mod compare;
 mod overload;
 mod postgres;
 mod quorum;
@@ -89,6 +92,10 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let options = Options::read(&arguments);
+    if let Some(against) = arguments.windows(2).find(|two| two[0] == "--against") {
+        compare::run(&options, &against[1]);
+        return ExitCode::SUCCESS;
+    }
     if arguments.windows(2).any(|two| two == ["--store", "postgres"]) {
         return if postgres::run(&options) { ExitCode::SUCCESS } else { ExitCode::FAILURE };
     }

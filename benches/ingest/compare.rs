@@ -1,0 +1,166 @@
+//! The whole way of an event, measured in turn on this program and on another release, as medians and their ratios.
+
+use std::net::TcpListener;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::bench::load::{self, End, KEY, Plan, Template};
+use pd_kit::bench::server;
+use pd_kit::rig::http::Connection;
+use pd_kit::rig::{Rig, event, poll};
+use serde_json::json;
+
+use crate::comparator::Comparator;
+use crate::receiver::Receiver;
+use crate::{Options, TIMEOUT, WEBHOOKS_ALLOWED, figure, median, plan};
+
+const ALONE: u64 = 50;
+const BURST: u64 = 10_000;
+const OPEN_INCIDENTS: u64 = 100_000;
+const BURST_RATE: &str = "webhooks a second in a burst";
+
+type Figures = Vec<(&'static str, f64)>;
+
+pub(crate) fn run(options: &Options, against: &str) {
+    let programs = [pd_kit::program(), against.to_owned()];
+    let (mut rounds, mut of_alertmanager) = ([Vec::new(), Vec::new()], Vec::new());
+    for _ in 0..options.rounds.max(1) {
+        for (program, rounds) in programs.iter().zip(&mut rounds) {
+            rounds.push(
+                [accepting(program, options), webhooks(program, options), many_open(program, options)]
+                    .concat(),
+            );
+        }
+        of_alertmanager.extend(alertmanager(options));
+    }
+    for (place, (name, _)) in rounds[0][0].iter().enumerate() {
+        let [ours, theirs] =
+            rounds.each_ref().map(|rounds| median(rounds.iter().map(|round| round[place].1).collect()));
+        figure(name, format!("{ours:.2} against {theirs:.2}, ratio {:.2}", ours / theirs));
+        if *name == BURST_RATE && !of_alertmanager.is_empty() {
+            let theirs = median(of_alertmanager.clone());
+            figure(
+                "the same, and Alertmanager's",
+                format!("{ours:.2} against {theirs:.2}, ratio {:.2}", ours / theirs),
+            );
+        }
+    }
+}
+
+fn prepare(program: &str, configuration: &str) -> Rig {
+    let mut rig = Rig::prepare(configuration);
+    rig.set_program(program);
+    rig
+}
+
+fn start(mut rig: Rig) -> Rig {
+    rig.up();
+    server::wait_done(&rig, TIMEOUT);
+    rig
+}
+
+fn load_on(rig: &Rig, options: &Options, end: End) -> Plan {
+    plan(options.connections, &rig.context().address, server::template(rig), end)
+}
+
+/// Rates as shares of that of a server which only commits events in groups.
+fn accepting(program: &str, options: &Options) -> Figures {
+    let end = End::After(options.seconds);
+    let limit = {
+        let folder = tempfile::tempdir().unwrap();
+        let comparator = Comparator::with_store(folder.path());
+        let template = Template::trigger(&comparator.address, &"0".repeat(32));
+        load::run(&plan(options.connections, &comparator.address, template, end)).rate()
+    };
+    let share =
+        |rig: &Rig, keys_from| load::run(&Plan { keys_from, ..load_on(rig, options, end) }).rate() / limit;
+    let held = {
+        let rig = start(prepare(program, ""));
+        rig.ok(&["maintenance", "create", "--service", "default", "--for", "1h"]);
+        share(&rig, Some(1))
+    };
+    // Without a terminal, each page fails at once, and the next level is paged.
+    let paged = share(&start(prepare(program, "")), Some(1));
+    let one_key = share(&start(prepare(program, "")), None);
+    vec![("accepting, no pages", held), ("accepting, two levels", paged), ("accepting, one key", one_key)]
+}
+
+fn webhooks(program: &str, options: &Options) -> Figures {
+    let (receiver, rig) = (Receiver::start(), start(prepare(program, WEBHOOKS_ALLOWED)));
+    let idle = server::resident(rig.pid()) as f64 / 1e6;
+    server::page_by_webhook(&rig, &receiver.url);
+    let mut connection = Connection::open(&rig.context().address).unwrap();
+    let alone = |number| {
+        std::thread::sleep(Duration::from_millis(20));
+        let body = event(&rig.context().routing_key, "trigger", &format!("alone {number}")).to_string();
+        let sent_at = receiver.clock.monotonic();
+        connection.request("POST", "/v2/enqueue", "", Some(body.as_bytes())).unwrap();
+        (receiver.wait(number, TIMEOUT).unwrap().last - sent_at).as_secs_f64() * 1000.0
+    };
+    let latency = median((1..=ALONE).map(alone).collect());
+    let rate = burst(&receiver, &load_on(&rig, options, End::Accepted(BURST)));
+    vec![("idle memory, MB", idle), ("one event to its webhook, p50, ms", latency), (BURST_RATE, rate)]
+}
+
+/// Webhooks a second, from the first event to the last webhook.
+fn burst(receiver: &Receiver, plan: &Plan) -> f64 {
+    let (before, began) = (receiver.seen().count, receiver.clock.monotonic());
+    let accepted = load::run(plan).accepted;
+    accepted as f64 / (receiver.wait(before + accepted, TIMEOUT).unwrap().last - began).as_secs_f64()
+}
+
+/// What incidents cost that were paged through two levels, and a start with them.
+fn many_open(program: &str, options: &Options) -> Figures {
+    let mut rig = start(prepare(program, ""));
+    let idle = server::resident(rig.pid());
+    let count = load::run(&load_on(&rig, options, End::Accepted(OPEN_INCIDENTS))).accepted as f64;
+    server::wait_done(&rig, TIMEOUT).unwrap();
+    let memory = (server::resident(rig.pid()) - idle) as f64 / count / 1000.0;
+    rig.keep_address();
+    rig.term();
+    let stored = |file: &str| {
+        let store = rusqlite::Connection::open(rig.data().join(file)).unwrap();
+        store.query_row("SELECT total(length(body)) FROM entry", [], |row| row.get::<_, f64>(0)).unwrap()
+    };
+    let journals = (stored("pd.db") + stored("pd-doors.db")) / count / 1000.0;
+    let (body, clock) =
+        (event(&rig.context().routing_key, "trigger", "first").to_string(), SystemClock::new());
+    rig.spawn();
+    let until = |method, path, body, status| {
+        assert!(poll(TIMEOUT, || rig
+            .request(method, path, body)
+            .is_ok_and(|answer| answer.status == status)));
+        clock.monotonic().as_secs_f64()
+    };
+    vec![
+        ("an incident in the journals, KB", journals),
+        ("an incident in memory, KB", memory),
+        ("start, until an event is accepted, s", until("POST", "/v2/enqueue", Some(body.as_bytes()), 202)),
+        ("start, until all is loaded, s", until("GET", "/users/me", None, 200)),
+    ]
+}
+
+/// Its webhooks a second with a group for each alert; `None` if Debian's is not installed.
+fn alertmanager(options: &Options) -> Option<f64> {
+    let (folder, receiver) = (tempfile::tempdir().unwrap(), Receiver::start());
+    let configuration = json!({
+        "route": {"receiver": "hook", "group_by": ["..."], "group_wait": "0s"},
+        "receivers": [{"name": "hook", "webhook_configs": [{"url": receiver.url}]}],
+    });
+    std::fs::write(folder.path().join("alertmanager.yml"), configuration.to_string()).unwrap();
+    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let mut command = Command::new("prometheus-alertmanager");
+    command.args(["--config.file=alertmanager.yml", "--storage.path=.", "--cluster.listen-address="]);
+    command.arg(format!("--web.listen-address={address}")).current_dir(folder.path()).stderr(Stdio::null());
+    let mut process = command.spawn().ok()?;
+    assert!(poll(TIMEOUT, || Connection::open(&address).is_ok()));
+    let alert = json!([{
+        "labels": {"alertname": "disk", "key": KEY, "instance": "db-7.example.com", "severity": "critical"},
+        "annotations": {"summary": "the disk of the database is nearly full: 97 % of 512 GB are used"},
+    }]);
+    let template = Template::post(&address, "/api/v2/alerts", &alert.to_string());
+    let rate = burst(&receiver, &plan(options.connections, &address, template, End::Accepted(BURST)));
+    process.kill().and_then(|()| process.wait()).unwrap();
+    Some(rate)
+}
