@@ -20,6 +20,13 @@ pub struct Lock {
     file: File,
 }
 
+impl Drop for Lock {
+    /// Closing is not enough: a child that another thread is starting shares the file for a moment, and with it the lock.
+    fn drop(&mut self) {
+        let _ = flock(&self.file, FlockOperation::Unlock);
+    }
+}
+
 /// Maximum length of the text that a holder writes, in bytes.
 const TEXT_MAX: u64 = 64 << 10;
 
@@ -56,6 +63,8 @@ impl Lock {
         let file = File::open(path).ok()?;
         // Shared, so that readers do not block each other.
         if !matches!(flock(&file, FlockOperation::NonBlockingLockShared), Err(Errno::WOULDBLOCK)) {
+            // As when a lock is dropped.
+            let _ = flock(&file, FlockOperation::Unlock);
             return None;
         }
         let mut text = Vec::new();
