@@ -105,7 +105,9 @@ impl OpenStores {
         // A reader before what it reads, so that no cursor is newer than its journal; the archive is read by all.
         for (_, url) in urls.journals().into_iter().rev().chain([("archive", &urls.archive)]) {
             if !matches!(url, StoreUrl::Sqlite(_)) && side.database(url).is_none() {
-                side.databases.push((url.to_string(), open_database(url, urls, purpose, &clock).await?));
+                let database =
+                    Database::open(url, urls, purpose, Arc::clone(&clock), Arc::new(SystemIds)).await?;
+                side.databases.push((url.to_string(), database));
             }
         }
         for (role, url) in urls.journals() {
@@ -243,18 +245,6 @@ fn open_archive_file(
     prepare_file(&path, missing)?;
     let archive = SqliteArchive::open(&path, clock).map_err(|reason| Error::Archive { path, reason })?;
     Ok(Some(Arc::new(archive)))
-}
-
-async fn open_database(
-    url: &StoreUrl,
-    urls: &Stores,
-    purpose: Purpose,
-    clock: &SharedClock,
-) -> Result<Database, Error> {
-    let (clock, ids) = (Arc::clone(clock), Arc::new(SystemIds));
-    let StoreUrl::Postgres(url) = url else { return Ok(Database::open(url, urls, clock, ids).await?) };
-    let access = postgres::Access { url: url.clone(), settings: urls.postgres.clone() };
-    Ok(Database::Postgres(postgres::Store::open(access, purpose, clock, ids).await?))
 }
 
 /// The node's name in a process's status.

@@ -9,7 +9,7 @@ use pd_base::config::{StoreUrl, Stores as Urls};
 use pd_base::ids::SharedIds;
 use pd_store::archive::Archive;
 use pd_store::journal::{self, JournalStore};
-use pd_store::postgres::Halt;
+use pd_store::postgres::{Halt, Purpose};
 use pd_store::shared::{Database, Namespace, OpenError};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -128,7 +128,9 @@ impl Opener {
         self.begin(url.to_string(), move || {
             let (url, of) = (url.clone(), of.clone());
             async move {
-                let database = Database::open(&url, &of.settings, of.clock, of.ids).await.map_err(failed)?;
+                let database = Database::open(&url, &of.settings, Purpose::Serving, of.clock, of.ids)
+                    .await
+                    .map_err(failed)?;
                 if let (Some(store), false) = (database.cassandra(), of.controls) {
                     store.lift_budget();
                 }

@@ -70,10 +70,11 @@ pub fn check_files(stores: &Stores) -> Result<(), FileError> {
 }
 
 impl Database {
-    /// Connects to `url` with the settings of `stores`, and checks that it can be relied on.
+    /// Connects to `url` with the settings of `stores`, and checks that it can be relied on. Only PostgreSQL heeds `purpose`.
     pub fn open<'a>(
         url: &'a StoreUrl,
         stores: &'a Stores,
+        purpose: postgres::Purpose,
         clock: SharedClock,
         ids: SharedIds,
     ) -> BoxFuture<'a, Result<Self, OpenError>> {
@@ -86,9 +87,7 @@ impl Database {
                 }
                 StoreUrl::Postgres(url) => {
                     let access = postgres::Access { url: url.clone(), settings: stores.postgres.clone() };
-                    Ok(Self::Postgres(
-                        postgres::Store::open(access, postgres::Purpose::Serving, clock, ids).await?,
-                    ))
+                    Ok(Self::Postgres(postgres::Store::open(access, purpose, clock, ids).await?))
                 }
             }
         })

@@ -16,7 +16,7 @@ use pd_base::config::{StoreUrl, Stores};
 use pd_base::ids::SystemIds;
 use pd_kit::rig::Rig;
 use pd_store::journal::Error;
-use pd_store::postgres::{Access, init};
+use pd_store::postgres::{Access, Purpose, init};
 use pd_store::shared::archive::SharedArchive;
 use pd_store::shared::{Database, Namespace, SharedJournals};
 
@@ -32,7 +32,15 @@ pub(crate) async fn create(url: &str) {
 /// With connections of its own, as another process has.
 async fn open(url: &str) -> Database {
     let stores = Stores::from_default(url.parse().unwrap());
-    Database::open(&stores.doors, &stores, Arc::new(SystemClock::new()), Arc::new(SystemIds)).await.unwrap()
+    Database::open(
+        &stores.doors,
+        &stores,
+        Purpose::Serving,
+        Arc::new(SystemClock::new()),
+        Arc::new(SystemIds),
+    )
+    .await
+    .unwrap()
 }
 
 /// A new store on the shared server; `None` if PostgreSQL is not installed.

@@ -16,6 +16,7 @@ use pd_store::archive::{Archive, Filter, Sort};
 use pd_store::journal::{
     AppendResult, Entry, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq, Snapshot,
 };
+use pd_store::postgres::Purpose;
 use pd_store::shared::{Database, Namespace};
 use pd_store::sqlite::archive::SqliteArchive;
 use pd_store::sqlite::journal::{Options, SqliteStore};
@@ -192,8 +193,15 @@ pub(super) async fn in_files(data: &Path, default: &str) -> Content {
 }
 
 pub(super) async fn on_cluster(url: &StoreUrl) -> Content {
-    let database =
-        Database::open(url, &Stores::from_default(url.clone()), clock(), Arc::new(SystemIds)).await.unwrap();
+    let database = Database::open(
+        url,
+        &Stores::from_default(url.clone()),
+        Purpose::Serving,
+        clock(),
+        Arc::new(SystemIds),
+    )
+    .await
+    .unwrap();
     let journals = database.journals(Namespace::JOURNALS).await.unwrap();
     read_stores(&[journals as Arc<dyn JournalStore>], &database.archive(Namespace::ARCHIVE).await.unwrap())
         .await
