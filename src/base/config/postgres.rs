@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use super::section::Section;
-use super::store::{TlsFiles, format_hosts, is_identifier, parse_hosts, tls_files};
+use super::store::{TlsFiles, format_hosts, is_identifier, is_name, parse_hosts, tls_files};
 use super::value::path;
 
 const PORT: u16 = 5432;
@@ -123,10 +123,6 @@ impl PostgresUrl {
     pub fn host_name(&self, host: usize) -> String {
         format_hosts(&self.hosts[host..=host], PORT)
     }
-}
-
-fn is_name(name: &str) -> bool {
-    !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
 }
 
 impl fmt::Display for PostgresUrl {

@@ -200,14 +200,15 @@ fn cassandra_url(rest: &str) -> Result<CassandraUrl, String> {
     }
     let datacenter = match query {
         None => None,
-        Some(query) => Some(query.strip_prefix("dc=").filter(|name| is_datacenter(name)).ok_or(
+        Some(query) => Some(query.strip_prefix("dc=").filter(|name| is_name(name)).ok_or(
             "after the question mark, expected only `dc=` and the name of a datacenter as the nodes know it",
         )?),
     };
     Ok(CassandraUrl { hosts, keyspace: keyspace.to_owned(), datacenter: datacenter.map(str::to_owned) })
 }
 
-fn is_datacenter(name: &str) -> bool {
+/// Whether a name needs no escaping in a URL.
+pub(super) fn is_name(name: &str) -> bool {
     !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.'))
 }
 

@@ -72,17 +72,13 @@ impl PostgresJournalStore {
         Self { store, namespace, proven: ProvenHeads::default() }
     }
 
-    fn key(&self, log: &JournalName) -> String {
-        format!("{}:{log}", self.namespace.0)
-    }
-
     /// A statement whose `$1` is the journal.
     fn about(&self, log: &JournalName, sql: &'static str) -> Statement {
-        Statement::new(sql).with(self.key(log))
+        Statement::new(sql).with(self.namespace.key(log))
     }
 
     fn snapshots_of<'a>(&'a self, log: &'a JournalName) -> Snapshots<'a> {
-        Snapshots { store: &self.store, log, key: self.key(log) }
+        Snapshots { store: &self.store, log, key: self.namespace.key(log) }
     }
 
     /// Whether the entry was written after this head, which is proven.
@@ -119,7 +115,7 @@ impl PostgresJournalStore {
             self.store.schema()
         );
         let proven_before = self.proven.of(log);
-        let Some(rows) = self.store.peek(Statement::new(peek).with(self.key(log))).await? else {
+        let Some(rows) = self.store.peek(Statement::new(peek).with(self.namespace.key(log))).await? else {
             return Ok(None);
         };
         let shown = rows.first().map(head_of).transpose()?.unwrap_or_default();

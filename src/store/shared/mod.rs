@@ -22,6 +22,11 @@ impl Namespace {
     pub const ARCHIVE: Namespace = Namespace(1);
     /// Written to test the store, and dropped again.
     pub const SCRATCH: Namespace = Namespace(2);
+
+    /// What a journal's rows are stored under.
+    pub(crate) fn key(self, log: &JournalName) -> String {
+        format!("{}:{log}", self.0)
+    }
 }
 
 #[async_trait]

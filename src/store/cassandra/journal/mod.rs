@@ -56,11 +56,6 @@ impl CassandraJournalStore {
             Ok(Self { store, namespace: shelf, statements, extents: Arc::default() })
         })
     }
-
-    /// A journal's key in the tables that all namespaces share.
-    fn key(&self, log: &JournalName) -> String {
-        format!("{}:{log}", self.namespace.0)
-    }
 }
 
 #[async_trait]

@@ -90,7 +90,7 @@ impl CassandraJournalStore {
 
     /// Reads to the end of the segment that `run` is in.
     async fn read_segment(&self, log: &JournalName, run: &mut Run) -> Result<Stop, Error> {
-        let key = self.key(log);
+        let key = self.namespace.key(log);
         let values = (key.as_str(), segment(run.at), slot(run.at));
         let last = run.at / SEGMENT_SLOTS;
         let mut page = PagingState::start();

@@ -128,7 +128,7 @@ pub(super) fn entry(id: Uuid, writer: Uuid, at: i64, format: i32, body: &[u8]) -
 impl CassandraJournalStore {
     /// Reads the end of a segment: one query, whatever its rows hold.
     pub(super) async fn last(&self, log: &JournalName, segment: u64) -> Result<SegmentTail, Error> {
-        let values = (self.key(log), segment.cast_signed());
+        let values = (self.namespace.key(log), segment.cast_signed());
         let rows: Vec<SlotRow> = self.store.read(&self.statements.last, values).await?.rows()?;
         let mut last = SegmentTail::default();
         for row in rows {
@@ -153,7 +153,7 @@ impl CassandraJournalStore {
     }
 
     async fn slot_row(&self, log: &JournalName, segment: u64, slot: i32) -> Result<Option<SlotRow>, Error> {
-        let values = (self.key(log), segment.cast_signed(), slot);
+        let values = (self.namespace.key(log), segment.cast_signed(), slot);
         Ok(self.store.read(&self.statements.slot, values).await?.first()?)
     }
 
@@ -166,7 +166,7 @@ impl CassandraJournalStore {
         from: Option<&str>,
         end: SegmentEnd,
     ) -> Result<Option<String>, Error> {
-        let (key, segment) = (self.key(log), segment.cast_signed());
+        let (key, segment) = (self.namespace.key(log), segment.cast_signed());
         let log = key.as_str();
         let of = &self.statements;
         let row = (end.at(), end.format(), log, segment);

@@ -58,7 +58,7 @@ impl CassandraJournalStore {
             })
             .await?;
         }
-        let values = (self.key(log), at.0.cast_signed(), part.cast_signed(), pack(&bytes));
+        let values = (self.namespace.key(log), at.0.cast_signed(), part.cast_signed(), pack(&bytes));
         self.store.write(&self.statements.put_part, values).await?;
         Ok(())
     }
@@ -71,7 +71,7 @@ impl CassandraJournalStore {
         let (_, list) = self.list(log).await?;
         if list.sealed(at).is_none() {
             let there = stream::iter(0..snapshot.parts).map(|part| async move {
-                let values = (self.key(log), at.0.cast_signed(), part.cast_signed());
+                let values = (self.namespace.key(log), at.0.cast_signed(), part.cast_signed());
                 let row: Option<(i32,)> =
                     self.store.read(&self.statements.has_part, values).await?.first()?;
                 row.map(drop).ok_or_else(|| missing(log, at, part))
@@ -123,7 +123,7 @@ impl CassandraJournalStore {
             all.extend((0..*parts).map(|part| (*at, part)));
         }
         let deleting = stream::iter(all).map(|(at, part)| async move {
-            let values = (self.key(log), at.cast_signed(), part.cast_signed());
+            let values = (self.namespace.key(log), at.cast_signed(), part.cast_signed());
             self.store.write(&self.statements.delete_part, values).await.map(drop)
         });
         deleting.buffer_unordered(AT_ONCE).try_collect::<Vec<()>>().await?;
@@ -136,7 +136,7 @@ impl CassandraJournalStore {
     }
 
     async fn part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
-        let values = (self.key(log), at.0.cast_signed(), part.cast_signed());
+        let values = (self.namespace.key(log), at.0.cast_signed(), part.cast_signed());
         let row: Option<(Vec<u8>,)> = self.store.read(&self.statements.part, values).await?.first()?;
         let body =
             row.map(|(body,)| unpack(&body, ENTRY_BYTES_MAX).map_err(Failure::unreadable)).transpose()?;
@@ -145,7 +145,7 @@ impl CassandraJournalStore {
 
     /// The list, and its version; `None` before the first.
     async fn list(&self, log: &JournalName) -> Result<(Option<i64>, SnapshotList), Error> {
-        let answer = self.store.read(&self.statements.list, (self.key(log),)).await?;
+        let answer = self.store.read(&self.statements.list, (self.namespace.key(log),)).await?;
         let row: Option<(Option<i64>, Option<String>)> = answer.first()?;
         let Some((Some(version), Some(text))) = row else { return Ok((None, SnapshotList::default())) };
         let list = serde_json::from_str(&text).map_err(Failure::unreadable)?;
@@ -167,9 +167,11 @@ impl CassandraJournalStore {
             }
             let text = serde_json::to_string(&list).map_err(|error| Error::Invalid(error.to_string()))?;
             let answer = match version {
-                None => self.store.write(&self.statements.first_list, (self.key(log), text)).await?,
+                None => {
+                    self.store.write(&self.statements.first_list, (self.namespace.key(log), text)).await?
+                }
                 Some(version) => {
-                    let values = (version + 1, text, self.key(log), version);
+                    let values = (version + 1, text, self.namespace.key(log), version);
                     self.store.write(&self.statements.next_list, values).await?
                 }
             };
