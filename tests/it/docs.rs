@@ -120,15 +120,15 @@ fn every_other_command_of_the_readme_parses() {
 
 /// Other tests cover what the commands do to a cluster.
 #[test]
-fn every_command_of_the_page_on_cassandra_parses() {
+fn every_command_of_the_pages_on_shared_stores_parses() {
     let rig = Rig::prepare("");
     let others = "nodetool() { :; }\nsystemctl() { :; }\ninstall() { :; }\npd() { command pd \"$@\" --help >/dev/null; }\n";
-    for block in page_blocks("docs/cassandra.md", "sh") {
+    for block in blocks_of_pages(&["docs/cassandra.md", "docs/postgres.md", "docs/stores.md"], "sh") {
         let output = rig.shell(&format!("{others}{block}"));
         assert!(output.status.success(), "{block}\n{}", String::from_utf8_lossy(&output.stderr));
     }
-    for block in page_blocks("docs/cassandra.md", "toml") {
-        Config::parse("cassandra.md", &block).unwrap();
+    for block in blocks_of_pages(&["docs/cassandra.md", "docs/postgres.md"], "toml") {
+        Config::parse("pd.toml", &block).unwrap();
     }
 }
 
