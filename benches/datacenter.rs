@@ -4,16 +4,14 @@
 //! scenario; all of them by default. `--rate` is the number of events per second for each server. `--drills SECONDS`
 //! runs each drill of `pd drill` for so long instead, and prints its report. `--store postgres` runs two servers on three
 //! nodes of Patroni instead: a server is killed, the primary is switched over, and then its node is killed.
-//! The exit code is 1 if anything was lost or
-//! repeated, or a bound was exceeded, and 2 if a scenario is unknown.
+//! The exit code is 1 if anything was lost or repeated, or a bound was exceeded, and 2 if a scenario is unknown.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::process::ExitCode;
 use std::time::Duration;
 
 use pd_kit::cluster::{Cluster, Speed};
-use pd_kit::datacenter::{Failure, Installation, Pace, drill, run};
-use pd_kit::datacenter::{Figures, on_postgres};
+use pd_kit::datacenter::{Failure, Figures, Installation, Pace, drill, on_postgres, run};
 use pd_kit::postgres::Patroni;
 
 /// Senders for each server.

@@ -64,7 +64,7 @@ fn copy_to_files(of: &Installation, to: &Path) -> Result<Installation, Error> {
     Ok(copy)
 }
 
-/// An interrupted restore leaves a store that no server accepts, and is run again.
+/// An interrupted restore is run again. It leaves the old data, empty tables, or an unfinished copy, which no server accepts.
 pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
     let manifest = Manifest::verify(from)?;
     files::create_dir(&of.data)?;

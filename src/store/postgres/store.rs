@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
-use pd_base::config::Replication;
 use pd_base::ids::SharedIds;
 use pd_base::latency_window::LatencyWindow;
 use pd_base::mutex::Mutex;
@@ -37,7 +36,7 @@ pub enum Purpose {
     Serving,
     /// Works while a loss stops all others.
     Repairing,
-    /// Reads everything as of the moment when it was opened, on one connection, and writes nothing.
+    /// Reads everything as of the moment when it was opened, on one connection. Only its opening writes: a fence.
     Reading,
 }
 
@@ -124,7 +123,8 @@ impl Store {
         Ok(self.run(statements, fence).await?)
     }
 
-    /// The rows of a statement that nothing depends on, or that only reads what a proven entry names.
+    /// The rows of a statement without a fence: nothing depends on it, it only reads what a proven entry names, or what
+    /// matters of it is a write, whose commit waits for the standby.
     pub(super) async fn query(&self, statement: Statement) -> Result<Vec<Row>, Error> {
         Ok(self.transact(vec![statement], None).await?.swap_remove(0))
     }
@@ -298,13 +298,9 @@ impl Store {
         self.report.lock().clone()
     }
 
-    pub fn declared_replication(&self) -> Replication {
-        self.primary.connector.access.settings.replication
-    }
-
     /// Why accepted events are less safe than was declared.
     pub fn risk(&self) -> Option<String> {
-        self.report().risk(self.declared_replication())
+        self.report().risk(self.primary.connector.access.settings.replication)
     }
 
     pub fn write_p99(&self) -> Duration {
