@@ -17,5 +17,6 @@ pub mod latency_window;
 pub mod lockfile;
 pub mod mutants;
 pub mod mutex;
+pub mod recent;
 pub mod time;
 pub mod zone;

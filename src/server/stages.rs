@@ -9,6 +9,7 @@ use pd_pipeline::door::RawEvents;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::compose::Links;
 use pd_pipeline::notify::events::{EventLoader, EventSource};
+use pd_pipeline::notify::recent_events::RecentEvents;
 use pd_pipeline::notify::sender::{self, Sender};
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::updates;
@@ -116,7 +117,8 @@ pub(super) async fn build(
         incidents: Arc::new(move || Arc::clone(&state.borrow())),
         transports: drill_transport::wrap(transports.by_channel.clone(), &faults.failed_provider),
     });
-    let events = Arc::new(RawEvents::new(Arc::clone(&stores.doors), Arc::clone(&stores.archive)));
+    let events = RawEvents::new(Arc::clone(&stores.doors), Arc::clone(&stores.archive));
+    let events = Arc::new(RecentEvents::new(events));
     let sends = sends.with_events(EventLoader::of(Arc::clone(&events) as Arc<dyn EventSource>));
     let updates = updates::run(updates::Deps {
         incidents: incidents.state.clone(),

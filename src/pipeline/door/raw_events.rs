@@ -8,7 +8,7 @@ use pd_domain::incident::StoredEvent;
 use pd_store::archive::Archive;
 use pd_store::journal::{Entry, Error, JournalName, JournalStore, Seq};
 
-use super::records;
+use super::{Record, records};
 
 /// Reads events from the doors' journals, or from the archive once their segment is truncated.
 #[derive(Clone)]
@@ -30,12 +30,25 @@ impl RawEvents {
             None => self.archive.event(address).await,
         }
     }
+
+    /// All events of the entry that has this one, in order; none if the entry is truncated.
+    pub async fn entry_events(&self, address: EventAddress) -> Result<Vec<StoredEvent>, Error> {
+        let entry = self.doors.entry(&JournalName::door_events(address.door), Seq(address.seq)).await?;
+        let records = entry.iter().flat_map(|entry| records(&entry.body)).map_while(Result::ok);
+        Ok((0..)
+            .zip(records)
+            .map(|(index, record)| stored(EventAddress { index, ..address }, &record))
+            .collect())
+    }
 }
 
 /// Reads the event at this address from its entry; `None` if the entry does not hold it.
 pub fn event_in_entry(entry: &Entry, address: EventAddress) -> Option<StoredEvent> {
     let index = usize::try_from(address.index).ok()?;
-    let record = records(&entry.body).nth(index)?.ok()?;
+    Some(stored(address, &records(&entry.body).nth(index)?.ok()?))
+}
+
+fn stored(address: EventAddress, record: &Record<'_>) -> StoredEvent {
     let body = Arc::from(encoding::decode(record.body, None).text);
-    Some(StoredEvent { address, accepted_at: record.head.at, body })
+    StoredEvent { address, accepted_at: record.head.at, body }
 }

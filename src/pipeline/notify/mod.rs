@@ -14,6 +14,7 @@ pub mod fixture;
 pub mod metrics;
 mod notices;
 pub mod preview;
+pub mod recent_events;
 mod recipient;
 pub(crate) mod send_capacity;
 pub mod sender;

@@ -14,6 +14,7 @@ mod quiet;
 mod race;
 mod rate;
 mod real;
+mod recent_events;
 mod restored_store;
 mod takeover;
 mod together;

@@ -1,0 +1,61 @@
+//! The values that were stored last, up to a number and a total size.
+
+use std::collections::VecDeque;
+
+/// So few that searching them one by one is quick.
+const VALUES_MAX: usize = 128;
+
+#[derive(Debug)]
+pub struct Recent<K, V> {
+    /// Oldest first, each with its size in bytes.
+    values: VecDeque<(K, V, usize)>,
+    bytes: usize,
+    bytes_max: usize,
+}
+
+impl<K: PartialEq, V> Recent<K, V> {
+    pub const fn new(bytes_max: usize) -> Self {
+        Self { values: VecDeque::new(), bytes: 0, bytes_max }
+    }
+
+    pub fn get(&self, key: &K) -> Option<&V> {
+        self.values.iter().rfind(|(known, ..)| known == key).map(|(_, value, _)| value)
+    }
+
+    /// Adds or replaces a value, and drops the oldest ones as far as the limits require.
+    pub fn insert(&mut self, key: K, value: V, bytes: usize) {
+        let known = self.values.iter().rposition(|(known, ..)| *known == key);
+        self.remove(known);
+        self.values.push_back((key, value, bytes));
+        self.bytes += bytes;
+        while self.bytes > self.bytes_max || self.values.len() > VALUES_MAX {
+            self.remove(Some(0));
+        }
+    }
+
+    fn remove(&mut self, index: Option<usize>) {
+        self.bytes -= index.and_then(|index| self.values.remove(index)).map_or(0, |(.., bytes)| bytes);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_oldest_give_way() {
+        let mut recent = Recent::new(10);
+        let kept = |recent: &Recent<char, ()>| -> String {
+            ('a'..='z').filter(|key| recent.get(key).is_some()).collect()
+        };
+        for (key, bytes, expected) in
+            [('a', 4, "a"), ('b', 4, "ab"), ('a', 6, "ab"), ('c', 1, "ac"), ('d', 11, "")]
+        {
+            recent.insert(key, (), bytes);
+            assert_eq!(kept(&recent), expected, "after {key}");
+        }
+        let mut empty = Recent::new(10);
+        (0..=VALUES_MAX).for_each(|key| empty.insert(key, (), 0));
+        assert!(empty.get(&0).is_none() && empty.get(&1).is_some());
+    }
+}

@@ -1,0 +1,62 @@
+//! Reads the events of messages entry by entry. In a storm, all events of one entry are paged at about the same time, and
+//! each of their messages would otherwise read the whole entry from the store.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use pd_base::mutex::Mutex;
+use pd_base::recent::Recent;
+use pd_domain::event::EventAddress;
+use pd_domain::incident::StoredEvent;
+use pd_store::journal::Error;
+use tokio::sync::OnceCell;
+use uuid::Uuid;
+
+use super::events::EventSource;
+use crate::door::RawEvents;
+
+/// Some thousand events: more than a process claims at a time.
+const KEPT_BYTES: usize = 2 << 20;
+
+/// The events of one entry, once somebody has read it. Whoever needs it meanwhile waits for that.
+type EntryEvents = Arc<OnceCell<Vec<StoredEvent>>>;
+
+pub struct RecentEvents {
+    stored: RawEvents,
+    /// By door and slot.
+    entries: Mutex<Recent<(Uuid, u64), EntryEvents>>,
+}
+
+impl RecentEvents {
+    pub fn new(stored: RawEvents) -> Self {
+        Self { stored, entries: Mutex::new(Recent::new(KEPT_BYTES)) }
+    }
+
+    fn entry(&self, key: (Uuid, u64)) -> EntryEvents {
+        let mut entries = self.entries.lock();
+        entries.get(&key).cloned().unwrap_or_else(|| {
+            let unread = EntryEvents::default();
+            entries.insert(key, Arc::clone(&unread), 0);
+            unread
+        })
+    }
+}
+
+#[async_trait]
+impl EventSource for RecentEvents {
+    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
+        let key = (address.door, address.seq);
+        let entry = self.entry(key);
+        let read = async || {
+            let events = self.stored.entry_events(address).await?;
+            let bytes = events.iter().map(|event| event.body.len()).sum();
+            self.entries.lock().insert(key, Arc::clone(&entry), bytes);
+            Ok::<_, Error>(events)
+        };
+        match entry.get_or_try_init(read).await?.get(address.index as usize) {
+            Some(event) => Ok(Some(event.clone())),
+            // Its entry is truncated, and the archive may have it.
+            None => self.stored.event(address).await,
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! The pages of a storm read each entry of events once.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use pd_domain::event::EventAddress;
+use pd_kit::memory::archive::MemoryArchive;
+use pd_kit::memory::journal::{Fault, Op};
+use pd_pipeline::door::{self, Head, RawEvents};
+use pd_pipeline::notify::events::EventSource as _;
+use pd_pipeline::notify::recent_events::RecentEvents;
+
+use super::fixture::Fixture;
+
+#[tokio::test(start_paused = true)]
+async fn an_entry_is_read_once_and_a_failure_is_not_kept() {
+    let reads = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&reads);
+    let world = Fixture::new(1, move |_: &Op| match counted.fetch_add(1, Relaxed) {
+        0 => Fault::Unavailable,
+        _ => Fault::Stall(Duration::from_millis(5)),
+    });
+    let mut batch = Vec::new();
+    for body in (0..50).map(|number| number.to_string()) {
+        door::encode(&Head { len: body.len(), ..Head::default() }, body.as_bytes(), &mut batch);
+    }
+    world.append_entry(&world.door, door::FORMAT, batch.into()).await;
+    let stored = RawEvents::new(world.process_env(1).0.doors, Arc::new(MemoryArchive::new()));
+    let (events, door) = (RecentEvents::new(stored), world.door.door().unwrap().0);
+    let event = |index| events.event(EventAddress { door, seq: 0, index });
+
+    assert!(event(0).await.is_err());
+    for (index, found) in (0..).zip(join_all((0..50).map(event)).await) {
+        let found = found.unwrap().unwrap();
+        assert_eq!((found.address.index, found.body.to_string()), (index, index.to_string()));
+    }
+    assert_eq!(reads.load(Relaxed), 2);
+}
