@@ -31,6 +31,7 @@ use pd_base::clock::SharedClock;
 use pd_base::disk;
 use pd_base::lockfile::Lockfile;
 use pd_base::mutex::Mutex;
+use pd_base::recent::Recent;
 use rusqlite::Connection;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -58,6 +59,9 @@ const PAGE_BYTES: u32 = 16 << 10;
 const QUEUE: usize = 256;
 
 const READERS: usize = 2;
+
+/// So much of what was appended last stays in memory: stages read each entry right after its commit.
+const TAIL_BYTES: usize = 2 << 20;
 
 #[derive(Clone)]
 pub struct Options {
@@ -99,6 +103,7 @@ pub struct SqliteStore {
     journals: watch::Receiver<JournalStates>,
     counters: Arc<Counters>,
     packs: AtomicBool,
+    tail: Mutex<Recent<(Seq, JournalName), Entry>>,
     threads: Vec<JoinHandle<()>>,
     /// Released after the threads have ended.
     _lock: Lockfile,
@@ -148,6 +153,7 @@ impl SqliteStore {
             journals: logs,
             counters,
             packs: AtomicBool::new(false),
+            tail: Mutex::new(Recent::new(TAIL_BYTES)),
             threads,
             _lock: opened.lock,
         })
@@ -217,6 +223,19 @@ impl SqliteStore {
         self.journals.borrow().get(name).copied()
     }
 
+    /// The start of a run, as far as it is in memory.
+    fn run_in_tail(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Vec<Entry> {
+        let (tail, mut run, mut bytes) = (self.tail.lock(), Vec::new(), 0);
+        for entry in (from.0..).map_while(|at| tail.get(&(Seq(at), log.clone()))) {
+            bytes += entry.body.len();
+            if bytes > bytes_max && !run.is_empty() {
+                break;
+            }
+            run.push(entry.clone());
+        }
+        run
+    }
+
     /// Deletes truncated entries in small steps, so that appends get in between.
     async fn sweep(&self, log: &JournalName) -> Result<(), Error> {
         while self.write(log, 0, |batch, log| batch.sweep(log)).await? {}
@@ -247,8 +266,16 @@ impl JournalStore for SqliteStore {
         // Here rather than in the writer, which all journals wait for.
         let packed = self.packs.load(Ordering::Relaxed).then(|| pack(&entry.body));
         let packed = packed.filter(|packed| packed.len() < entry.body.len());
-        self.write(log, entry.body.len(), move |batch, log| batch.append(log, at, &entry, packed.as_deref()))
-            .await
+        // A repeated old entry would be the start of a run that the tail does not continue.
+        let is_new = self.journal(log).is_none_or(|known| at >= known.extent.next);
+        let (kept, bytes) = (entry.clone(), entry.body.len());
+        let result = self
+            .write(log, bytes, move |batch, log| batch.append(log, at, &entry, packed.as_deref()))
+            .await?;
+        if is_new && matches!(result, AppendResult::Appended) {
+            self.tail.lock().insert((at, log.clone()), kept, bytes);
+        }
+        Ok(result)
     }
 
     async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
@@ -260,6 +287,10 @@ impl JournalStore for SqliteStore {
         }
         if from >= extent.next {
             return Ok(extent.run(from, Vec::new()));
+        }
+        let recent = self.run_in_tail(log, from, bytes_max);
+        if !recent.is_empty() {
+            return Ok(extent.run(from, recent));
         }
         let (first, entries) = self.query(move |conn| reader::run_of(conn, id, from, bytes_max)).await?;
         if from < first {
