@@ -11,7 +11,7 @@ mod zone;
 
 pub use email::{email, mailbox};
 pub use phone::{PhoneNumber, phone};
-pub use web::url;
+pub use web::{parsed_url, url};
 pub use zone::time_zone;
 
 /// How much of an invalid text is quoted in the error.

@@ -16,6 +16,19 @@ const INTERNAL_NAMES: [&str; 7] = ["local", "localhost", "internal", "lan", "hom
 /// # Errors
 /// Nothing can be sent there.
 pub fn url(text: &str) -> Result<String, AddressError> {
+    let (typed, url) = read(text)?;
+    // As it was typed, unless browsers, too, would read it as something else.
+    let exact = typed.contains("://") && !typed.contains(char::is_control);
+    Ok(if exact { typed } else { url.into() })
+}
+
+/// The same as [`url()`], parsed.
+pub fn parsed_url(text: &str) -> Result<Url, AddressError> {
+    read(text).map(|(_, url)| url)
+}
+
+/// The text with its scheme, and what it means.
+fn read(text: &str) -> Result<(String, Url), AddressError> {
     let refused = |cause: &str, cure: &str| AddressError::new(text, KIND, cause, cure);
     let mut typed = strip(text);
     if typed.is_empty() {
@@ -41,9 +54,7 @@ pub fn url(text: &str) -> Result<String, AddressError> {
         false => refused(&error.to_string(), HINT),
     })?;
     check(&url).map_err(|cause| refused(&cause, HINT))?;
-    // As it was typed, unless browsers, too, would read it as something else.
-    let exact = typed.contains("://") && !typed.contains(char::is_control);
-    Ok(if exact { typed.into_owned() } else { url.into() })
+    Ok((typed.into_owned(), url))
 }
 
 /// The scheme, in lower case if it is http or https. `example.com:8080` and `localhost:8080` have none.

@@ -10,7 +10,7 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_base::address::url;
+use pd_base::address::parsed_url;
 use pd_base::clock::{SharedClock, within};
 use pd_base::config::{Cidr, Section, timeout};
 use pd_domain::channel::Channel;
@@ -154,8 +154,8 @@ impl Receivers {
     /// The URL with the client that may reach it, or else the outcome.
     async fn target(&self, address: &str) -> Result<(Url, &Client), Outcome> {
         // Older releases stored addresses that need normalising.
-        let url = url(address).map_err(|refused| permanent(&format!("invalid URL: {}", refused.why)))?;
-        let url: Url = url.parse().map_err(|error| permanent(&format!("invalid URL: {error}")))?;
+        let url =
+            parsed_url(address).map_err(|refused| permanent(&format!("invalid URL: {}", refused.why)))?;
         let route = self.router.route(&url).await.inspect_err(|_| self.router.forget(&url));
         match (route, &self.proxied) {
             (Ok(Route::Proxy), Some(proxied)) => Ok((url, proxied)),

@@ -67,16 +67,22 @@ pub(super) fn ping(message: &Message) -> webhook::Body {
     }
 }
 
-pub(super) fn body(message: &Message, about: &AboutIncident) -> webhook::Body {
+/// The body as JSON.
+pub(super) fn body(message: &Message, about: &AboutIncident) -> Vec<u8> {
     let mut whole = with_details(message, about);
+    let bytes = json(&whole);
     // JSON can be longer than its text, which must not make receivers refuse the page.
-    let too_large = serde_json::to_vec(&whole).is_ok_and(|bytes| bytes.len() > webhook::BODY_BYTES_MAX);
     if let webhook::Data::Incident(incident) = &mut whole.event.data
-        && too_large
+        && bytes.len() > webhook::BODY_BYTES_MAX
     {
         incident.body = None;
+        return json(&whole);
     }
-    whole
+    bytes
+}
+
+pub(super) fn json(body: &webhook::Body) -> Vec<u8> {
+    serde_json::to_vec(body).expect("a body has string keys")
 }
 
 fn with_details(message: &Message, about: &AboutIncident) -> webhook::Body {
@@ -367,7 +373,7 @@ mod tests {
     #[test]
     fn an_event_has_the_v3_form() {
         let message = fixture::message();
-        insta::assert_json_snapshot!(body(&message, &message.about()[0]), @r##"
+        insta::assert_json_snapshot!(with_details(&message, &message.about()[0]), @r##"
         {
           "event": {
             "id": "Q2QCLW7JVJBWFX-0-12-0",
@@ -441,7 +447,7 @@ mod tests {
         about.teams = vec![(TeamId::from(user.object_id()), "\u{1}".repeat(100).into()); 10];
         about.assignees = vec![(user, worst); 1000];
         about.self_url = format!("https://{}/incidents/{}", "x".repeat(250), about.id);
-        let bytes = serde_json::to_vec(&body(&message, &about)).unwrap();
+        let bytes = body(&message, &about);
         assert!(bytes.len() <= webhook::BODY_BYTES_MAX, "{}", bytes.len());
     }
 }

@@ -43,9 +43,9 @@ pub(crate) const SUBSCRIPTION: Driver = Driver { channel: Channel::Subscription,
 
 /// The body about the first incident.
 fn body(message: &Message) -> Value {
-    let body =
-        message.about().first().map_or_else(|| event::ping(message), |about| event::body(message, about));
-    serde_json::to_value(&body).unwrap_or_default()
+    let ping = || event::json(&event::ping(message));
+    let body = message.about().first().map_or_else(ping, |about| event::body(message, about));
+    serde_json::from_slice(&body).unwrap_or_default()
 }
 
 #[derive(Debug)]
@@ -66,11 +66,10 @@ impl Transport for Webhook {
 
     async fn send(&self, message: &Message) -> Outcome {
         let body = match message.about() {
-            [] => event::ping(message),
+            [] => event::json(&event::ping(message)),
             [about] => event::body(message, about),
             _ => return permanent("a webhook carries exactly one incident, this message several"),
         };
-        let body = serde_json::to_vec(&body).expect("a body has string keys");
         let signature = message.to.secret.as_ref().map(|secret| signature::sign(secret, &body));
         let complete = |request: reqwest::RequestBuilder| {
             let headers = message.to.headers.iter();

@@ -137,7 +137,7 @@ pub(super) fn destination(channel: Channel, address: &str) -> String {
     if channel == Channel::Gateway {
         return address.split(':').next().unwrap_or_default().to_owned();
     }
-    let url = pd_base::address::url(address).ok().and_then(|url| url::Url::parse(&url).ok());
+    let url = pd_base::address::parsed_url(address).ok();
     let host = |url: &url::Url| {
         Some(format!("{}:{}", url.host_str()?, url.port_or_known_default().unwrap_or_default()))
     };
