@@ -126,7 +126,7 @@ pub struct UndoState {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub group: Option<Group>,
+    pub group: Option<Box<Group>>,
     /// Responders' replies, and when each last changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub replies: Vec<(UserId, Reply, Timestamp)>,

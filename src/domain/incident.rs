@@ -82,7 +82,7 @@ pub struct Incident {
     pub hold: Option<Hold>,
     /// Which further alerts join it; `None`: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub group: Option<Group>,
+    pub group: Option<Box<Group>>,
     /// In order of arrival.
     pub alerts: Vec<Alert>,
     /// In order of time; bounded, see [`LogEntryKind::Omitted`].
@@ -131,7 +131,7 @@ impl Incident {
                 incident.title = digest.summary.clone();
                 let alert =
                     Alert::new(*integration, dedup_key.clone(), digest.clone(), *accepted_at, *address);
-                incident.alerts.push(alert);
+                incident.alerts = vec![alert];
             }
             Cause::Request { by: _, title, details, incident_key, priority } => {
                 incident.title = title.clone();
@@ -141,6 +141,14 @@ impl Incident {
             }
         }
         incident
+    }
+
+    /// Frees the room that its lists have reserved while they were parsed.
+    pub(crate) fn shrink(&mut self) {
+        self.alerts.shrink_to_fit();
+        self.timeline.shrink_to_fit();
+        self.assignments.shrink_to_fit();
+        self.escalation.pages.shrink_to_fit();
     }
 
     /// Whether it is triggered or acknowledged.
@@ -541,7 +549,7 @@ impl LogEntry {
     }
 }
 
-/// What a timeline entry records.
+/// What a timeline entry records. Timelines are most of the state, so what is large and rare is behind a pointer.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LogEntryKind {
@@ -583,8 +591,8 @@ pub enum LogEntryKind {
         /// May be empty.
         users: Vec<UserId>,
         /// The schedules by which they were on call.
-        #[serde(default, skip_serializing_if = "LevelOnCall::is_empty")]
-        on_call: LevelOnCall,
+        #[serde(default = "LevelOnCall::none", skip_serializing_if = "LevelOnCall::is_empty")]
+        on_call: Arc<LevelOnCall>,
     },
     /// All levels were paged; escalation starts over.
     PathRepeated {
@@ -618,7 +626,7 @@ pub enum LogEntryKind {
     Informed {
         to: Audience,
         channel: Channel,
-        outcome: NotifyOutcome,
+        outcome: Box<NotifyOutcome>,
     },
     /// The user answered a message. The entries before it say what that changed.
     Answered {

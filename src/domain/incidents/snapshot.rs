@@ -315,7 +315,12 @@ fn insert_record(state: &mut State, record: Record) {
         Record::Token(token) => {
             state.tokens.insert(token);
         }
-        Record::Incident(incident) => evolve::insert_incident(state, incident),
+        Record::Incident(mut incident) => {
+            if let Some(parsed) = Arc::get_mut(&mut incident) {
+                parsed.shrink();
+            }
+            evolve::insert_incident(state, incident);
+        }
         Record::Action(action) => {
             state.last_actions.insert(action.by, action);
         }

@@ -33,7 +33,7 @@ pub mod rotation;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use pd_base::kind::Kind;
@@ -181,6 +181,17 @@ pub struct LevelOnCall {
 }
 
 impl LevelOnCall {
+    /// The empty one, which all timelines share.
+    pub fn none() -> Arc<Self> {
+        static NONE: LazyLock<Arc<LevelOnCall>> = LazyLock::new(Arc::default);
+        Arc::clone(&NONE)
+    }
+
+    /// A copy for a timeline.
+    pub(crate) fn shared(&self) -> Arc<Self> {
+        if self.is_empty() { Self::none() } else { Arc::new(self.clone()) }
+    }
+
     /// Whether the level had no schedules, and left nobody out.
     pub fn is_empty(&self) -> bool {
         self.found.is_empty() && self.gaps.is_empty() && self.away.is_empty()

@@ -177,7 +177,7 @@ fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessag
                 (Recipient::User(*user), Some(*contact_method), channel, outcome)
             }
             LogEntryKind::Informed { to: Audience::TeamChannel { id, .. }, channel, outcome } => {
-                (Recipient::TeamChannel(*id), None, channel, outcome)
+                (Recipient::TeamChannel(*id), None, channel, &**outcome)
             }
             _ => return None,
         };

@@ -37,7 +37,7 @@ pub(super) fn set_group(state: &mut State, number: IncidentNumber, keys: &[Arc<s
         assign_group_key(state, service, key, number);
     }
     change(state, number, at, |incident| {
-        incident.group = Some(Group { keys: keys.to_vec(), last_at: at });
+        incident.group = Some(Box::new(Group { keys: keys.to_vec(), last_at: at }));
     });
 }
 
@@ -64,7 +64,7 @@ pub(super) fn merge_groups(state: &mut State, from: IncidentNumber, to: Incident
     let Some(group) = source.group.clone().filter(|_| source.service == target.service) else { return };
     let service = target.service;
     if let Some(target) = state.incidents.get_mut(&to) {
-        let empty = Group { keys: Vec::new(), last_at: group.last_at };
+        let empty = Box::new(Group { keys: Vec::new(), last_at: group.last_at });
         Arc::make_mut(target).group.get_or_insert(empty).keys.extend(group.keys.iter().cloned());
     }
     for key in &group.keys {

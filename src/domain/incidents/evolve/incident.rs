@@ -189,6 +189,7 @@ pub(super) fn record_page(state: &mut State, paged: &UserPaged) {
             return;
         }
         let user = paged.recipient.assume_user();
+        incident.escalation.pages.reserve_exact(1);
         incident.escalation.pages.push(LevelPage {
             id: paged.page,
             user,

@@ -364,7 +364,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
                 incident::enter_level(&mut incident.escalation, level, round, reason);
                 incident.escalation.next_at = next_at;
                 assign(incident, users, at);
-                let (users, on_call) = (users.clone(), on_call.clone());
+                let (users, on_call) = (users.clone(), on_call.shared());
                 write(incident, at, by, LogEntryKind::Escalated { level, round, reason, users, on_call });
             });
         }
@@ -409,8 +409,8 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             });
         }
         Fact::InformationNoted { number, ref to, channel, ref outcome, at } => {
-            let informed = LogEntryKind::Informed { to: to.clone(), channel, outcome: outcome.clone() };
-            change(state, number, at, |incident| write_own(incident, at, informed));
+            let what = LogEntryKind::Informed { to: to.clone(), channel, outcome: outcome.clone().into() };
+            change(state, number, at, |incident| write_own(incident, at, what));
         }
         Fact::ShiftsWatched { schedule, ref watch } => set_shift_watch(state, schedule, watch.clone()),
         // Only for the notify stage.
