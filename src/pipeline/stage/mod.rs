@@ -14,6 +14,7 @@ mod follow;
 mod load;
 mod note;
 mod ownership;
+mod parallel;
 mod pending_cursors;
 mod poison_tracker;
 mod process_env;

@@ -11,6 +11,7 @@ use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 
 use super::cursor_check::check_cursor;
+use super::parallel::parse_and_apply;
 use super::poison_tracker::panic_text;
 use super::{Body, Cursor, Error, Stage};
 
@@ -82,9 +83,13 @@ impl<S: Stage> Replica<S> {
     pub async fn follow(&mut self, journal: &dyn JournalStore, log: &JournalName) -> Result<bool, Error> {
         match self.read_new(journal, log).await? {
             NewEntries::Entries(entries) => {
-                for entry in &entries {
-                    self.apply(log, entry)?;
-                }
+                let slots: Vec<_> = (self.next.0..).map(Seq).zip(&entries).collect();
+                let bytes = entries.iter().map(|entry| entry.body.len()).sum();
+                parse_and_apply(
+                    (&slots, bytes),
+                    |(seq, entry)| Body::decode(log, *seq, entry),
+                    |(_, entry), body| self.apply_body(log, entry.id, &body?),
+                )?;
                 Ok(!entries.is_empty())
             }
             NewEntries::Snapshot(replica) => {
@@ -126,6 +131,11 @@ impl<S: Stage> Replica<S> {
     /// again then.
     pub fn apply(&mut self, log: &JournalName, entry: &Entry) -> Result<Body<S::Fact>, Error> {
         let body = Body::<S::Fact>::decode(log, self.next, entry)?;
+        self.apply_body(log, entry.id, &body)?;
+        Ok(body)
+    }
+
+    fn apply_body(&mut self, log: &JournalName, id: Uuid, body: &Body<S::Fact>) -> Result<(), Error> {
         let state = Arc::make_mut(&mut self.state);
         let applied =
             catch_unwind(AssertUnwindSafe(|| body.facts.iter().for_each(|fact| S::evolve(state, fact))));
@@ -133,8 +143,8 @@ impl<S: Stage> Replica<S> {
             let reason = panic_text(&*panic).to_owned();
             return Err(Error::RulesFailed { log: log.clone(), seq: self.next, reason });
         }
-        self.advance(entry.id, &body.cursors, &body.dropped);
-        Ok(body)
+        self.advance(id, &body.cursors, &body.dropped);
+        Ok(())
     }
 
     /// Moves past an entry whose facts are in the state already.
@@ -209,15 +219,8 @@ impl<S: Stage> Replica<S> {
             digest.update(&bytes);
             rest.extend_from_slice(&bytes);
             let Some(end) = rest.iter().rposition(|byte| *byte == b'\n') else { continue };
-            for text in rest[..end].split(|byte| *byte == b'\n') {
-                let parsed = if header.is_none() {
-                    serde_json::from_slice(text).map(|first| header = Some(first))
-                } else {
-                    serde_json::from_slice(text).map(|record| records.push(record))
-                };
-                if let Err(error) = parsed {
-                    return Ok(Err(format!("a line of part {part} cannot be read: {error}")));
-                }
+            if let Err(error) = Self::parse_lines(&rest[..end], &mut header, &mut records) {
+                return Ok(Err(format!("a line of part {part} cannot be read: {error}")));
             }
             rest.drain(..=end);
         }
@@ -234,6 +237,22 @@ impl<S: Stage> Replica<S> {
             cursors: header.cursors.into_iter().collect(),
             state: Arc::new(S::restore(&mut records.into_iter())),
         }))
+    }
+
+    fn parse_lines(
+        text: &[u8],
+        header: &mut Option<Header>,
+        records: &mut Vec<S::Record>,
+    ) -> serde_json::Result<()> {
+        let mut lines = text.split(|byte| *byte == b'\n');
+        if header.is_none() {
+            *header = lines.next().map(serde_json::from_slice).transpose()?;
+        }
+        parse_and_apply(
+            (&Vec::from_iter(lines), text.len()),
+            |line| serde_json::from_slice(line),
+            |_, record| record.map(|record| records.push(record)),
+        )
     }
 
     /// Fails if the journal does not continue from this state.

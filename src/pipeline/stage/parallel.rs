@@ -1,0 +1,49 @@
+//! Parses on other threads what this one applies. Most of the time that a start takes is spent on reading JSON.
+
+use std::sync::mpsc;
+use std::thread;
+
+/// For less, threads cost more than they save.
+const BYTES_MIN: usize = 128 << 10;
+const HELPERS: usize = 2;
+
+/// Applies the parsed items in their order, up to the first error. Together they have so many bytes.
+pub(super) fn parse_and_apply<T: Sync, P: Send, E>(
+    (items, bytes): (&[T], usize),
+    parse: impl Fn(&T) -> P + Sync,
+    mut apply: impl FnMut(&T, P) -> Result<(), E>,
+) -> Result<(), E> {
+    if bytes < BYTES_MIN {
+        return items.iter().try_for_each(|item| apply(item, parse(item)));
+    }
+    thread::scope(|scope| {
+        let helpers: [_; HELPERS] = std::array::from_fn(|first| {
+            let (sender, parsed) = mpsc::channel();
+            let mut share = items.iter().skip(first).step_by(HELPERS).map(&parse);
+            // If there is no thread for it, its share is parsed below.
+            let _ = thread::Builder::new()
+                .spawn_scoped(scope, move || share.all(|item| sender.send(item).is_ok()));
+            parsed
+        });
+        let mut in_turn = items.iter().zip(helpers.iter().cycle());
+        in_turn.try_for_each(|(item, parsed)| apply(item, parsed.recv().unwrap_or_else(|_| parse(item))))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_order_is_kept_up_to_the_first_error() {
+        for bytes in [0, BYTES_MIN] {
+            let mut applied = Vec::new();
+            let apply = |item: &u32, parsed| {
+                applied.push(parsed);
+                if *item == 5 { Err(*item) } else { Ok(()) }
+            };
+            let result = parse_and_apply((&[1, 2, 3, 4, 5, 6, 7], bytes), |item| item * 10, apply);
+            assert_eq!((result, applied), (Err(5), vec![10, 20, 30, 40, 50]));
+        }
+    }
+}
