@@ -2,6 +2,7 @@
 
 mod endpoints;
 mod forwarding;
+mod pipeline;
 mod polling;
 mod reload;
 mod reporting;
@@ -13,25 +14,22 @@ use std::time::Duration;
 use pd_base::clock::{Offset, SharedClock, SystemClock, within};
 use pd_base::ids::{SharedIds, SystemIds};
 use pd_domain::format::PACKED_FORMAT;
-use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::drill::records::Records;
 use pd_pipeline::drill::run::Drills;
 use pd_pipeline::incidents::Incidents;
-use pd_pipeline::ingest::{self, Admission, CommandIntake, Deps, EventIntake, Limits, Writer};
+use pd_pipeline::ingest::{Admission, CommandIntake, Deps, EventIntake, FirstDoor, Limits, Writer};
 use pd_pipeline::notify::sender::Sender;
-use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::self_monitor::outlook::Outlook;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::{self, Handle, ProcessEnv};
 use pd_pipeline::{drill, pacer};
-use pd_store::journal;
 use pd_wire::status::ProcessReport;
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 use url::Url;
-use uuid::Uuid;
 
+use self::pipeline::Pipeline;
 use self::reload::Reloader;
 use super::config::Config;
 use super::listen::Listener;
@@ -46,6 +44,7 @@ use crate::backups::BackupJob;
 use crate::drills::fault_injection::FaultInjector;
 use crate::drills::local_drill_host;
 use crate::listen::ports::Ports;
+use crate::listen::start_gate::StartGate;
 use crate::startup::bootstrap::BootstrapResult;
 use crate::startup::data_dir::DataDir;
 use crate::startup::format_upgrade::FormatUpgrade;
@@ -95,9 +94,23 @@ pub(super) async fn serve(
         notify: Arc::clone(&stores.notify),
         shutdown,
     };
-    let mut server =
-        Server::build(&options, data_dir, stores, world, url.clone(), (appends, outlook), (stages, faults))
-            .await?;
+    let gate = StartGate::default();
+    let start = (stages, faults, gate.started.clone());
+    let (mut server, pipeline) =
+        Server::build(&options, data_dir, stores, world, url.clone(), (appends, outlook), start).await?;
+    let listener = Listener {
+        sockets: http,
+        has_successor: sockets.outlive_process(),
+        trusted_proxies: options.config.trusted_proxies.clone(),
+        router: gate.router(server.events.clone()),
+        connections: usize::try_from(options.config.limits.connections).unwrap_or(usize::MAX >> 4),
+        client_timeout: options.config.limits.client_timeout,
+        counts: Arc::clone(&server.sources.load.connections),
+        clock: Arc::clone(&server.world.clock),
+        shutdown: server.serving.clone(),
+    };
+    let listening = tokio::spawn(server.loops.watch("listener", listener.run()));
+    server.start_pipeline(pipeline, stages).await?;
     let first = server.first_start(&options).await?;
     let router = server.start_endpoints(&options.config, mail)?;
     let self_monitor = server.start_self_monitor(&options.config)?;
@@ -110,18 +123,7 @@ pub(super) async fn serve(
             renewal.run(proxy, outlook, Arc::clone(&server.world.clock), Arc::clone(&server.world.ids));
         tokio::spawn(server.serving.clone().run_until_cancelled_owned(renewing));
     }
-    let listener = Listener {
-        sockets: http,
-        has_successor: sockets.outlive_process(),
-        trusted_proxies: options.config.trusted_proxies.clone(),
-        router,
-        connections: usize::try_from(options.config.limits.connections).unwrap_or(usize::MAX >> 4),
-        client_timeout: options.config.limits.client_timeout,
-        counts: Arc::clone(&server.sources.load.connections),
-        clock: Arc::clone(&server.world.clock),
-        shutdown: server.serving.clone(),
-    };
-    let listening = tokio::spawn(server.loops.watch("listener", listener.run()));
+    gate.open(router);
     tokio::spawn(server.loops.clone().feed_watchdog());
     systemd::notify(NotifyState::Ready);
     terminal::print_line(&format!(
@@ -175,7 +177,7 @@ struct Server {
     recording: CancellationToken,
     /// The tasks of the doors end when all handles to them are dropped.
     doors: JoinSet<()>,
-    sends: JoinHandle<()>,
+    sends: JoinSet<()>,
     heartbeat: pacer::Reporter,
     stages: JoinSet<Result<(), stage::Error>>,
     /// Nothing is sent until this is set.
@@ -196,12 +198,11 @@ impl Server {
         world: ProcessEnv,
         url: Url,
         (appends, outlook): (AppendTimings, watch::Sender<Outlook>),
-        (stage_threads, faults): (&tokio::runtime::Handle, FaultInjector),
-    ) -> Result<Self, Error> {
+        (stage_threads, faults, started): (&tokio::runtime::Handle, FaultInjector, CancellationToken),
+    ) -> Result<(Self, Pipeline), Error> {
         let config = &options.config;
         let (serving, sending) = (CancellationToken::new(), CancellationToken::new());
         let data_dir = Arc::new(data_dir);
-        let mut running = JoinSet::new();
         let loops = Loops::new(sd_notify::watchdog_enabled(), Arc::clone(&world.clock));
         let deps = StageDeps {
             config,
@@ -211,10 +212,9 @@ impl Server {
             url: &url,
             threads: stage_threads,
             faults: &faults,
-            loops: &loops,
         };
-        let Stages { incidents, notify, notify_loop, wakeup, sender, sends, epoch, store_health, transports } =
-            stages::build(&deps, &mut running).await?;
+        let Stages { incidents, notify, wakeup, sender, epoch, store_health, transports, tasks } =
+            stages::build(&deps).await?;
 
         let (publish_closed, closed) = watch::channel(None);
         let deps = Deps {
@@ -231,23 +231,23 @@ impl Server {
                 notify: notify.clone(),
                 wakeup,
                 clock: Arc::clone(&world.clock),
+                started,
             }),
             closed: closed.clone(),
         };
-        let door = open_door(&deps, &stores, &incidents).await;
+        let door = FirstDoor::default();
         let limits = if options.controls { limits(config) } else { Limits::without_controls() };
         // Commands have limits of their own, so that events cannot block an acknowledgement.
         let admission = || Admission::new(&limits, Arc::clone(&world.clock));
         let of_events = admission().with_stages(Arc::clone(&deps.latest), &limits);
         let of_commands = admission();
-        let (events, events_task) = Writer::events(deps.clone(), door, of_events.clone());
-        let (commands, commands_task) = Writer::commands(deps.clone(), door, of_commands.clone());
+        let (events, events_task) = Writer::events(deps.clone(), door.clone(), of_events.clone());
+        let (commands, commands_task) = Writer::commands(deps.clone(), door.clone(), of_commands.clone());
         let mut doors = JoinSet::new();
         doors.spawn(loops.watch("events", events_task));
         doors.spawn(loops.watch("commands", commands_task));
         disk_space::watch_intake(&stores.kind, config, &world, publish_closed);
         disk_space::watch_outlook(config, &options.data, &world, outlook.clone());
-        running.spawn_on(loops.watch("notify", Notify::run(notify_loop)), stage_threads);
         let load =
             Load::measure(appends, of_events.clone(), Arc::clone(&world.clock), world.shutdown.clone());
         let (work, heartbeat, job_statuses) = background::background_jobs(
@@ -258,11 +258,7 @@ impl Server {
             &notify,
             (&load, options.pace()),
         );
-        running.spawn(async {
-            work.await;
-            Ok(())
-        });
-        let sends = tokio::spawn(loops.watch("sending", sends.run(notify.local.clone(), sending.clone())));
+        let pipeline = Pipeline { stages: tasks, jobs: Box::pin(work), door, intake: deps.clone() };
         let commands = CommandIntake::new(deps.clone(), commands, of_commands);
         let events = EventIntake::new(deps, events, of_events, limits)
             .storing_twice(faults.duplicate_events.subscribe());
@@ -290,7 +286,7 @@ impl Server {
             config: watch::Sender::new(Arc::new(config.clone())),
             shutdown: serving.clone(),
         });
-        Ok(Self {
+        let server = Self {
             data_dir,
             world,
             stores,
@@ -304,16 +300,17 @@ impl Server {
             sending,
             recording: CancellationToken::new(),
             doors,
-            sends,
+            sends: JoinSet::new(),
             heartbeat,
-            stages: running,
+            stages: JoinSet::new(),
             epoch,
             store_health,
             problem,
             peers,
             faults,
             loops,
-        })
+        };
+        Ok((server, pipeline))
     }
 
     /// Sets up an empty installation; returns what was created. On clusters, whose state may take long to load, that
@@ -419,7 +416,7 @@ impl Server {
             tracing::warn!("the store did not take all received events; their senders got an error");
         }
         self.sending.cancel();
-        if within(&*clock, SEND_DRAIN, self.sends).await.is_none() {
+        if within(&*clock, SEND_DRAIN, self.sends.join_next()).await.is_none() {
             tracing::warn!("some messages were still being sent; the next start records their outcome");
         }
         self.world.shutdown.cancel();
@@ -428,21 +425,6 @@ impl Server {
             tracing::warn!("a stage did not end in time; it resumes at the next start");
         }
     }
-}
-
-/// Opens this process's door. If the store rejects that (its disk is full, say), the process still answers reads, and
-/// opens the door when something comes in.
-async fn open_door(deps: &Deps, stores: &Stores, incidents: &Handle<Incidents>) -> Option<Uuid> {
-    let open = async {
-        let door = ingest::register(deps).await?;
-        if matches!(stores.kind, StoreKind::Files(_)) {
-            let state = incidents.state.borrow().clone();
-            // The directory's lock proves that nobody else uses this store: earlier doors can be closed.
-            ingest::close_others(&*stores.doors, &state, door).await?;
-        }
-        Ok::<_, journal::Error>(door)
-    };
-    open.await.inspect_err(|error| tracing::warn!(%error, "cannot open a door yet")).ok()
 }
 
 fn limits(config: &Config) -> Limits {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use pd_channels::Transports;
 use pd_pipeline::compiled::CompiledStage;
 use pd_pipeline::door::RawEvents;
-use pd_pipeline::incidents::Incidents;
+use pd_pipeline::incidents::{Incidents, load_keys};
 use pd_pipeline::notify::compose::Links;
 use pd_pipeline::notify::events::{EventLoader, EventSource};
 use pd_pipeline::notify::recent_events::RecentEvents;
@@ -15,10 +15,11 @@ use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::updates;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::{
-    self, FileCrashMarker, Handle, Loop, ProcessEnv, Settings, Sharing, Wakeup, Watchdog,
+    self, FileCrashMarker, Handle, Loop, ProcessEnv, Replica, Settings, Sharing, Wakeup, Watchdog,
 };
 use pd_store::journal::JournalStore;
 use tokio::sync::watch;
+use tokio::task::{JoinError, JoinHandle};
 use url::Url;
 
 use super::config::Config;
@@ -27,23 +28,42 @@ use super::{Error, background, preflight};
 use crate::drills::drill_transport;
 use crate::drills::fault_injection::FaultInjector;
 use crate::startup::data_dir::DataDir;
-use crate::startup::epoch;
 use crate::status::peers;
-use crate::systemd::watchdog::Loops;
 
-/// The incidents stage runs already; the notify stage is to be run once the doors are open.
+/// The handles of the stages. Their tasks do not run yet.
 pub(super) struct Stages {
     pub(super) incidents: Handle<Incidents>,
     pub(super) notify: Handle<Notify>,
-    pub(super) notify_loop: Loop<Notify>,
     /// Wakes the incidents stage.
     pub(super) wakeup: Wakeup,
     pub(super) sender: Sender,
-    pub(super) sends: sender::Task,
-    /// Nothing is sent until this is set. On files it is set already.
+    /// Nothing is sent until this is set.
     pub(super) epoch: watch::Sender<Option<u32>>,
     pub(super) store_health: watch::Receiver<StoreHealth>,
     pub(crate) transports: Arc<Transports>,
+    pub(super) tasks: Tasks,
+}
+
+pub(super) struct Tasks {
+    pub(super) incidents: Loop<Incidents>,
+    pub(super) notify: Loop<Notify>,
+    pub(super) sends: sender::Task,
+    pub(super) updates: updates::Deps,
+    /// `None`: each stage loads its state when it runs, and waits for the shared store as long as that takes.
+    loading: Option<(Loading<Incidents>, Loading<Notify>)>,
+}
+
+type Loading<S> = JoinHandle<Result<Replica<S>, stage::Error>>;
+
+impl Tasks {
+    /// Waits until the states are loaded from files.
+    pub(super) async fn finish_loading(&mut self) -> Result<(), Error> {
+        let Some((incidents, notify)) = self.loading.take() else { return Ok(()) };
+        let ended = |error: JoinError| Error::Runtime(error.into());
+        self.incidents.finish_loading(incidents.await.map_err(ended)??);
+        self.notify.finish_loading(notify.await.map_err(ended)??);
+        Ok(())
+    }
 }
 
 pub(super) struct StageDeps<'a> {
@@ -54,15 +74,11 @@ pub(super) struct StageDeps<'a> {
     pub(super) url: &'a Url,
     pub(super) threads: &'a tokio::runtime::Handle,
     pub(super) faults: &'a FaultInjector,
-    pub(super) loops: &'a Loops,
 }
 
-/// Builds both, and runs the incidents stage in `running`.
-pub(super) async fn build(
-    deps: &StageDeps<'_>,
-    running: &mut tokio::task::JoinSet<Result<(), stage::Error>>,
-) -> Result<Stages, Error> {
-    let StageDeps { config, data_dir, world, stores, url, threads, faults, loops } = *deps;
+/// On files, it begins to load their states, and publishes the routing keys before it returns.
+pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
+    let StageDeps { config, data_dir, world, stores, url, threads, faults } = *deps;
     let (incidents_wakeup, notify_wakeup) = (Wakeup::default(), Wakeup::default());
     let marker_of =
         |name: &str| FileCrashMarker::open(&data_dir.at(name)).map(Box::new).map_err(Error::Runtime);
@@ -88,23 +104,11 @@ pub(super) async fn build(
         // Others take over after the stall timeout, and up to as long again.
         Sharing::Shared(peers) => Some(peers.stall_timeout * 2),
     };
-    let alone = leave_for.is_none();
-    let (incidents_loop, incidents, notify_state) = if alone {
-        // Both at once: this is most of the time that a start takes.
-        let incidents_state = load::<Incidents>(threads, &stores.incidents);
-        let notify_state = load::<Notify>(threads, &stores.notify);
-        let (incidents_state, notify_state) = tokio::try_join!(incidents_state, notify_state)?;
-        let (run, handle) =
-            Loop::with_replica(stage, world.clone(), of_incidents, wakeup, marker, incidents_state);
-        (run, handle, Some(notify_state))
-    } else {
-        let (run, handle) = Loop::load_on_run(stage, world.clone(), of_incidents, wakeup, marker);
-        (run, handle, None)
-    };
-    running.spawn_on(loops.watch("incidents", Incidents::run(incidents_loop)), threads);
-    if alone {
-        // Before anything can be sent: the messages of a restored backup may have been sent already.
-        epoch.send_replace(Some(epoch::epoch(data_dir, world, &incidents).await?));
+    let (incidents_loop, incidents) = Loop::load_on_run(stage, world.clone(), of_incidents, wakeup, marker);
+    let mut loading = None;
+    if leave_for.is_none() {
+        loading = Some((load(threads, &stores.incidents), load(threads, &stores.notify)));
+        incidents_loop.publish_part(load_keys(&*stores.incidents).await.unwrap_or_default());
     }
     let transports = Arc::new(preflight::transports(config, &world.clock)?);
     let state = incidents.state.clone();
@@ -120,35 +124,22 @@ pub(super) async fn build(
     let events = RawEvents::new(Arc::clone(&stores.doors), Arc::clone(&stores.archive));
     let events = Arc::new(RecentEvents::new(events));
     let sends = sends.with_events(EventLoader::of(Arc::clone(&events) as Arc<dyn EventSource>));
-    let updates = updates::run(updates::Deps {
+    let updates = updates::Deps {
         incidents: incidents.state.clone(),
         keyring: Arc::clone(&data_dir.keyring),
         links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
         clock: Arc::clone(&world.clock),
         events: EventLoader::of(events),
         channels: transports.with_updates(),
-    });
-    tokio::spawn(world.shutdown.clone().run_until_cancelled_owned(updates));
-    let stage = Notify::new(sender.clone(), incidents_wakeup.clone(), 0).with_pending_epoch(epoch_known);
-    let marker = marker_of("deciding-notify")?;
-    let (notify_loop, notify) = match notify_state {
-        Some(state) => Loop::with_replica(stage, world.clone(), of_notify, notify_wakeup, marker, state),
-        None => {
-            let stage = stage.with_peers(leave_for.unwrap_or_default());
-            Loop::load_on_run(stage, world.clone(), of_notify, notify_wakeup, marker)
-        }
     };
-    Ok(Stages {
-        incidents,
-        notify,
-        notify_loop,
-        wakeup: incidents_wakeup,
-        sender,
-        sends,
-        epoch,
-        store_health,
-        transports,
-    })
+    let mut stage = Notify::new(sender.clone(), incidents_wakeup.clone(), 0).with_pending_epoch(epoch_known);
+    let marker = marker_of("deciding-notify")?;
+    if let Some(leave_for) = leave_for {
+        stage = stage.with_peers(leave_for);
+    }
+    let (notify_loop, notify) = Loop::load_on_run(stage, world.clone(), of_notify, notify_wakeup, marker);
+    let tasks = Tasks { incidents: incidents_loop, notify: notify_loop, sends, updates, loading };
+    Ok(Stages { incidents, notify, wakeup: incidents_wakeup, sender, epoch, store_health, transports, tasks })
 }
 
 fn settings(sharing: &Sharing, faults: &FaultInjector) -> Settings {
@@ -157,11 +148,7 @@ fn settings(sharing: &Sharing, faults: &FaultInjector) -> Settings {
 }
 
 /// Loads the state of a stage from its journal, on the threads of the stages.
-async fn load<S: CompiledStage>(
-    threads: &tokio::runtime::Handle,
-    journal: &Arc<dyn JournalStore>,
-) -> Result<stage::Replica<S>, Error> {
+fn load<S: CompiledStage>(threads: &tokio::runtime::Handle, journal: &Arc<dyn JournalStore>) -> Loading<S> {
     let journal = Arc::clone(journal);
-    let loading = threads.spawn(async move { S::load(&*journal).await });
-    Ok(loading.await.map_err(|error| Error::Runtime(error.into()))??)
+    threads.spawn(async move { S::load(&*journal).await })
 }

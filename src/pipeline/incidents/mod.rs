@@ -2,6 +2,7 @@
 //!
 //! The rules are in [`pd_domain::incidents`]; this module gives them their inputs, in order.
 
+mod keys;
 mod read;
 
 use std::sync::Arc;
@@ -19,6 +20,8 @@ use pd_store::journal::{DoorJournal, Entry, JournalName, Seq};
 use uuid::Uuid;
 
 use crate::stage::{Error, InputPosition, Lanes, SourceInput, Stage, WakeReason, Wakeup};
+
+pub use self::keys::load_keys;
 
 #[derive(Debug)]
 pub struct Incidents {

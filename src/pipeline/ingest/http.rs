@@ -26,12 +26,18 @@ const FIRST_BYTES: usize = 4 << 10;
 /// Timeout for a body that is longer than what is stored of it.
 const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Events and the pings of heartbeats.
 pub fn router(events: EventIntake) -> Router {
     Router::new()
-        .route("/v2/enqueue", post(enqueue).fallback(wrong_method))
         .route("/heartbeat/{key}", get(heartbeat::success).post(heartbeat::success))
         .route("/heartbeat/{key}/{what}", get(heartbeat::typed_ping).post(heartbeat::typed_ping))
-        .with_state(Arc::new(events))
+        .with_state(Arc::new(events.clone()))
+        .merge(events_router(events))
+}
+
+/// Only events, for which the routing keys are enough of the state.
+pub fn events_router(events: EventIntake) -> Router {
+    Router::new().route("/v2/enqueue", post(enqueue).fallback(wrong_method)).with_state(Arc::new(events))
 }
 
 async fn wrong_method(method: Method) -> Response {

@@ -1,12 +1,32 @@
 //! Registers doors, and closes unused ones.
 
+use std::sync::Arc;
+
 use pd_domain::incidents::state::State;
 use pd_store::journal::{AppendResult, Entry, Error, JournalName, JournalStore};
+use tokio::sync::OnceCell;
 use uuid::Uuid;
 
 use super::Deps;
 use crate::door::{self, DoorRegistration};
 use crate::stage::WakeReason;
+
+/// The door with which a process begins. Clones share it, and whoever needs it first registers it.
+#[derive(Clone, Debug, Default)]
+pub struct FirstDoor(Arc<OnceCell<Uuid>>);
+
+impl FirstDoor {
+    pub async fn open(&self, deps: &Deps) -> Result<Uuid, Error> {
+        self.0.get_or_try_init(|| register(deps)).await.copied()
+    }
+}
+
+/// One that is registered already.
+impl From<Uuid> for FirstDoor {
+    fn from(door: Uuid) -> Self {
+        Self(Arc::new(door.into()))
+    }
+}
 
 /// Registers a new door. Nothing may be written to its journals before this has returned.
 pub async fn register(deps: &Deps) -> Result<Uuid, Error> {

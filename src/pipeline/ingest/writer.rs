@@ -11,7 +11,7 @@ use pd_store::journal::{AppendResult, Entry, Error, FailureKind, JournalName, Se
 use tokio::sync::{mpsc, oneshot};
 use uuid::Uuid;
 
-use super::{Admission, Deps, IngestError, registration};
+use super::{Admission, Deps, FirstDoor, IngestError, registration};
 use crate::door;
 use crate::overload::{RetryBudget, SenderId, Ticket};
 use crate::stage::WakeReason;
@@ -84,11 +84,10 @@ pub struct Writer {
 
 impl Writer {
     /// A writer of this door's events, and its task, which ends when all writers are dropped and everything is written.
-    /// Without a door it registers one when there is something to write. It reports the duration of appends to
-    /// `admission`.
+    /// It reports the duration of appends to `admission`.
     pub fn events(
         deps: Deps,
-        door: Option<Uuid>,
+        door: FirstDoor,
         admission: Admission,
     ) -> (Self, impl Future<Output = ()> + Send) {
         Self::new(deps, door, JournalKind::Events, admission)
@@ -97,7 +96,7 @@ impl Writer {
     /// As [`Self::events`], for commands.
     pub fn commands(
         deps: Deps,
-        door: Option<Uuid>,
+        door: FirstDoor,
         admission: Admission,
     ) -> (Self, impl Future<Output = ()> + Send) {
         Self::new(deps, door, JournalKind::Commands, admission)
@@ -105,14 +104,23 @@ impl Writer {
 
     fn new(
         deps: Deps,
-        door: Option<Uuid>,
+        door: FirstDoor,
         kind: JournalKind,
         admission: Admission,
     ) -> (Self, impl Future<Output = ()> + Send) {
         let (sender, inputs) = mpsc::channel(QUEUE);
         let clock = Arc::clone(&deps.clock);
         let budget = RetryBudget::default();
-        let task = Task { deps, door, kind, next: Seq::FIRST, inputs, admission, budget };
+        let task = Task {
+            deps,
+            first_door: Some(door),
+            door: None,
+            kind,
+            next: Seq::FIRST,
+            inputs,
+            admission,
+            budget,
+        };
         (Self { inputs: sender, clock }, task.run())
     }
 
@@ -154,7 +162,9 @@ impl Writer {
 
 struct Task {
     deps: Deps,
-    /// `None`: a door must be registered first.
+    /// `None`: it was opened.
+    first_door: Option<FirstDoor>,
+    /// `None`: a door must be opened first.
     door: Option<Uuid>,
     kind: JournalKind,
     next: Seq,
@@ -334,8 +344,11 @@ impl Task {
     }
 
     async fn open(&mut self) -> Result<Uuid, Error> {
-        let door = registration::register(&self.deps).await?;
-        self.door = Some(door);
+        let door = match &self.first_door {
+            Some(first) => first.open(&self.deps).await?,
+            None => registration::register(&self.deps).await?,
+        };
+        (self.first_door, self.door) = (None, Some(door));
         self.next = Seq::FIRST;
         Ok(door)
     }

@@ -1,5 +1,7 @@
 //! Loads a stage's state before the stage does anything, however long its store takes to answer.
 
+use std::sync::Arc;
+
 use pd_store::journal;
 
 use super::{CrashMarker, Error, Handle, Loop, ProcessEnv, Replica, Settings, Stage, Wakeup};
@@ -20,6 +22,21 @@ impl<S: Stage> Loop<S> {
         (this, handle)
     }
 
+    /// Publishes a part of the state in place of the empty one, until all of it is loaded.
+    pub fn publish_part(&self, part: S::State) {
+        self.publish_state.send_replace(Arc::new(part));
+    }
+
+    /// Continues from this replica, so that the stage need not load its state when it runs.
+    pub fn finish_loading(&mut self, replica: Replica<S>) {
+        self.replica = replica;
+        self.loading = false;
+        self.publish_replica();
+        self.status.send_modify(|status| {
+            (status.loading, status.blocked, status.next) = (false, None, self.replica.next);
+        });
+    }
+
     /// Loads the state if that is still to be done. Returns false if the process shuts down.
     pub(super) async fn load_first(&mut self) -> Result<bool, Error> {
         let mut backoff = self.settings.backoff();
@@ -27,14 +44,7 @@ impl<S: Stage> Loop<S> {
             let loading = Replica::load(&*self.store, &self.journal);
             let Some(loaded) = self.env.shutdown.run_until_cancelled(loading).await else { return Ok(false) };
             match loaded {
-                Ok(replica) => {
-                    self.replica = replica;
-                    self.loading = false;
-                    self.publish_replica();
-                    self.status.send_modify(|status| {
-                        (status.loading, status.blocked, status.next) = (false, None, self.replica.next);
-                    });
-                }
+                Ok(replica) => self.finish_loading(replica),
                 Err(Error::Store(error)) => {
                     self.note_loading_failure(&error);
                     if !self.env.sleep(backoff.next_pause(&*self.env.ids)).await {

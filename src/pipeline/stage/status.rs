@@ -25,7 +25,7 @@ pub struct Status {
     pub works_on: Option<Vec<WorkKind>>,
     /// When the stage's journal was last known to have nothing newer; `None`: this is the only process.
     pub followed_at: Option<Timestamp>,
-    /// The state is still to be loaded: the published one is empty.
+    /// The state is still to be loaded: the published one is empty, or only a part.
     pub loading: bool,
     /// Why it cannot continue at present.
     pub blocked: Option<String>,

@@ -13,6 +13,7 @@ use pd_pipeline::notify::stage_progress;
 use pd_pipeline::overload::StageProgress;
 use pd_pipeline::stage::{Handle, WakeReason, Wakeup};
 use pd_store::journal::{JournalName, JournalStore, Seq};
+use tokio_util::sync::CancellationToken;
 
 /// How long to wait for a newer state before an event with an unknown routing key is accepted all the same.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -23,11 +24,15 @@ pub(crate) struct LocalReplicas {
     pub(crate) notify: Handle<Notify>,
     pub(crate) wakeup: Wakeup,
     pub(crate) clock: SharedClock,
+    /// Cancelled when the start has ended.
+    pub(crate) started: CancellationToken,
 }
 
 #[async_trait]
 impl LatestState for LocalReplicas {
     async fn latest(&self) -> Option<Arc<State>> {
+        // However long the start takes, it is no reason to accept an unknown key.
+        self.started.cancelled().await;
         let end = self.journal.extent(&JournalName::incidents()).await.ok()?.next;
         self.wakeup.wake(WakeReason::ThisStage);
         let mut replica = self.incidents.replica.clone();

@@ -9,6 +9,7 @@ pub(crate) mod loading_gate;
 pub(crate) mod mail_listener;
 pub(crate) mod ports;
 pub(crate) mod request_limits;
+pub(crate) mod start_gate;
 pub(crate) mod tls;
 
 use std::convert::Infallible;

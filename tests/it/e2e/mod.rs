@@ -35,6 +35,7 @@ mod raw;
 mod resources;
 mod secrets;
 mod severity;
+mod start;
 mod times;
 mod tls;
 mod webhooks;

@@ -64,7 +64,7 @@ async fn write_while_closing(fault: Fault, meanwhile: OtherProcesses, consumed: 
     let parts = deps(&world, Arc::new(ConsumedUpTo(consumed)));
     let door = ingest::register(&parts).await.unwrap();
     let admission = Admission::new(&Limits::default(), Arc::clone(&parts.clock));
-    let (writer, task) = Writer::events(parts, Some(door), admission);
+    let (writer, task) = Writer::events(parts, door.into(), admission);
     let task = tokio::spawn(task);
     let first = writer.write(None, b"one\n".to_vec(), WRITE_TIMEOUT).await.unwrap();
     assert_eq!((first.door, first.seq), (door, Seq(0)));

@@ -198,7 +198,7 @@ impl Fleet {
         };
         let door = ingest::register(&parts).await.unwrap();
         let admission = Admission::new(&Limits::default(), Arc::clone(&parts.clock));
-        let (writer, writes) = Writer::commands(parts.clone(), Some(door), admission.clone());
+        let (writer, writes) = Writer::commands(parts.clone(), door.into(), admission.clone());
         let commands = CommandIntake::new(parts, writer, admission);
         let tasks = vec![
             tokio::spawn(async { drop(incidents_loop.run().await) }),

@@ -73,7 +73,7 @@ async fn load_for_two_minutes() -> QueueResult {
     let limits = Limits::default();
     let admission = Admission::new(&limits, Arc::clone(&clock))
         .with_stages(Arc::clone(&stages) as Arc<dyn LatestState>, &limits);
-    let (writer, task) = Writer::events(parts, Some(door), admission.clone());
+    let (writer, task) = Writer::events(parts, door.into(), admission.clone());
     let task = tokio::spawn(task);
     let until = clock.monotonic() + Duration::from_secs(120);
     let senders: Vec<_> = (0..SENDERS)

@@ -72,7 +72,7 @@ async fn count_door_appends(senders: u32) -> (u64, u32) {
     let parts = deps(&world, Arc::new(UnusedState));
     let door = ingest::register(&parts).await.unwrap();
     let admission = Admission::new(&Limits::default(), Arc::clone(&parts.clock));
-    let (writer, task) = Writer::events(parts, Some(door), admission);
+    let (writer, task) = Writer::events(parts, door.into(), admission);
     let task = tokio::spawn(task);
     let until = world.clock.monotonic() + Duration::from_secs(2);
     let senders: Vec<_> = (0..senders)

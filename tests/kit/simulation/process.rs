@@ -260,12 +260,13 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         }),
         closed,
     };
-    let door = parts.run_until(ingest::register(&door_parts)).await.ok();
+    let door =
+        parts.run_until(ingest::register(&door_parts)).await.map(ingest::FirstDoor::from).unwrap_or_default();
     let limits = if overload { Limits { waiting_events: 8, ..Limits::default() } } else { Limits::default() };
     let admission = || Admission::new(&limits, Arc::clone(&world.clock));
     let of_events = admission().with_stages(Arc::clone(&door_parts.latest), &limits);
     let of_commands = admission();
-    let (events, events_task) = Writer::events(door_parts.clone(), door, of_events.clone());
+    let (events, events_task) = Writer::events(door_parts.clone(), door.clone(), of_events.clone());
     let (commands, commands_task) = Writer::commands(door_parts.clone(), door, of_commands.clone());
     for task in [Box::pin(events_task) as BoxFuture<'static, ()>, Box::pin(commands_task)] {
         parts.push(TaskKind::Doors, async {

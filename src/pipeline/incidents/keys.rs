@@ -1,0 +1,74 @@
+//! Reads the routing keys from the incidents journal, in a small part of the time that the whole state takes.
+
+use pd_domain::format;
+use pd_domain::incidents::evolve::evolve;
+use pd_domain::incidents::fact::Fact;
+use pd_domain::incidents::snapshot::{self, Record};
+use pd_domain::incidents::state::State;
+use pd_store::journal::{Entry, JournalName, JournalStore, ReadResult, Seq, Snapshot};
+
+use crate::stage::filter_facts;
+
+/// The records and the facts that say whether an event is accepted, and how it is stored.
+const RECORDS: [&str; 2] = ["Format", "Service"];
+const FACTS: [&str; 6] = [
+    "FormatEnabled",
+    "ServiceCreated",
+    "ServiceUpdated",
+    "ServiceDeleted",
+    "IntegrationSet",
+    "IntegrationRemoved",
+];
+/// From this record on, a snapshot has none of those.
+const LATER_RECORD: &str = "Incident";
+
+/// Bytes read from the journal at a time.
+const READ_BYTES: usize = 4 << 20;
+
+/// A state with the format, the services and their integrations, and nothing else. `None`: something cannot be read, which
+/// loading the whole state will explain.
+pub async fn load_keys(store: &dyn JournalStore) -> Option<State> {
+    let log = JournalName::incidents();
+    let (mut state, mut next) = match store.snapshots(&log).await.ok()?.first() {
+        Some(snapshot) => (from_snapshot(store, &log, snapshot).await?, snapshot.at),
+        None => (State::default(), Seq::FIRST),
+    };
+    loop {
+        let ReadResult::Run { entries, .. } = store.read(&log, next, READ_BYTES).await.ok()? else {
+            return None;
+        };
+        if entries.is_empty() {
+            return (state.format <= format::NEWEST).then_some(state);
+        }
+        for entry in entries {
+            if may_concern_keys(&entry) {
+                let facts =
+                    filter_facts::<Fact, String>(&log, next, &entry, |name| FACTS.contains(&name.as_str()));
+                facts.ok()?.iter().flatten().for_each(|fact| evolve(&mut state, fact));
+            }
+            next = next.next();
+        }
+    }
+}
+
+/// Searching is many times faster than parsing, and few entries change the configuration.
+fn may_concern_keys(entry: &Entry) -> bool {
+    FACTS.iter().any(|name| memchr::memmem::find(&entry.body, name.as_bytes()).is_some())
+}
+
+async fn from_snapshot(store: &dyn JournalStore, log: &JournalName, snapshot: &Snapshot) -> Option<State> {
+    let mut records: Vec<Record> = Vec::new();
+    'parts: for part in 0..snapshot.parts {
+        let bytes = store.snapshot_part(log, snapshot.at, part).await.ok()??;
+        for line in bytes.split(|byte| *byte == b'\n') {
+            let name = line.split(|byte| *byte == b'"').nth(1).unwrap_or_default();
+            if name == LATER_RECORD.as_bytes() {
+                break 'parts;
+            }
+            if RECORDS.iter().any(|wanted| wanted.as_bytes() == name) {
+                records.push(serde_json::from_slice(line).ok()?);
+            }
+        }
+    }
+    Some(snapshot::restore(records.into_iter()))
+}

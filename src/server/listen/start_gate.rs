@@ -1,0 +1,32 @@
+//! Serves events while the server starts. All other requests wait for the end of the start, as they would in the
+//! system's queue.
+
+use std::sync::{Arc, OnceLock};
+
+use axum::Router;
+use axum::extract::Request;
+use pd_pipeline::ingest::{self, EventIntake};
+use tokio_util::sync::CancellationToken;
+use tower::ServiceExt as _;
+
+#[derive(Clone, Default)]
+pub(crate) struct StartGate {
+    all_routes: Arc<OnceLock<Router>>,
+    /// Cancelled when the gate opens.
+    pub(crate) started: CancellationToken,
+}
+
+impl StartGate {
+    pub(crate) fn router(&self, events: EventIntake) -> Router {
+        let gate = self.clone();
+        ingest::events_router(events).fallback(async move |request: Request| {
+            gate.started.cancelled().await;
+            gate.all_routes.get().cloned().unwrap_or_default().oneshot(request).await
+        })
+    }
+
+    pub(crate) fn open(self, all_routes: Router) {
+        self.all_routes.get_or_init(|| all_routes);
+        self.started.cancel();
+    }
+}

@@ -1,0 +1,65 @@
+//! Starts the stages, the sending and the background jobs, once events can come in.
+
+use futures_util::future::BoxFuture;
+use pd_pipeline::compiled::CompiledStage as _;
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::ingest::{self, Deps, FirstDoor};
+use pd_pipeline::notify::stage::Notify;
+use pd_pipeline::notify::updates;
+use pd_store::journal;
+
+use super::Server;
+use crate::Error;
+use crate::stages::Tasks;
+use crate::startup::epoch;
+use crate::stores::StoreKind;
+
+/// What is built, and does not run yet.
+pub(super) struct Pipeline {
+    pub(super) stages: Tasks,
+    pub(super) jobs: BoxFuture<'static, ()>,
+    /// An event may open it during the start. Without one, a start that fails leaves no door behind.
+    pub(super) door: FirstDoor,
+    pub(super) intake: Deps,
+}
+
+impl Server {
+    /// On files, this waits for the states: it is most of the time that a start takes.
+    pub(super) async fn start_pipeline(
+        &mut self,
+        mut pipeline: Pipeline,
+        threads: &tokio::runtime::Handle,
+    ) -> Result<(), Error> {
+        pipeline.stages.finish_loading().await?;
+        let Pipeline { stages: Tasks { incidents, notify, sends, updates, .. }, jobs, door, intake } =
+            pipeline;
+        self.stages.spawn_on(self.loops.watch("incidents", Incidents::run(incidents)), threads);
+        if matches!(self.stores.kind, StoreKind::Files(_)) {
+            // Before anything can be sent: the messages of a restored backup may have been sent already.
+            self.epoch.send_replace(Some(epoch::epoch(&self.data_dir, &self.world, &self.incidents).await?));
+        }
+        // If the disk is full, say, the process still answers reads, and opens the door when something comes in.
+        if let Err(error) = self.open_door(&door, &intake).await {
+            tracing::warn!(%error, "cannot open a door yet");
+        }
+        self.stages.spawn_on(self.loops.watch("notify", Notify::run(notify)), threads);
+        self.stages.spawn(async {
+            jobs.await;
+            Ok(())
+        });
+        let sending = sends.run(self.sources.notify.local.clone(), self.sending.clone());
+        self.sends.spawn(self.loops.watch("sending", sending));
+        tokio::spawn(self.world.shutdown.clone().run_until_cancelled_owned(updates::run(updates)));
+        Ok(())
+    }
+
+    async fn open_door(&self, door: &FirstDoor, intake: &Deps) -> Result<(), journal::Error> {
+        let door = door.open(intake).await?;
+        if matches!(self.stores.kind, StoreKind::Files(_)) {
+            let state = self.incidents.state.borrow().clone();
+            // The directory's lock proves that nobody else uses this store: earlier doors can be closed.
+            ingest::close_others(&*self.stores.doors, &state, door).await?;
+        }
+        Ok(())
+    }
+}
