@@ -50,3 +50,9 @@ impl CompiledStage for Notify {
 pub fn purge_jobs(deps: &purge::Deps<Incidents, Notify>) -> Vec<Box<dyn Job>> {
     purge::jobs(deps)
 }
+
+/// [`purge::last_job`].
+#[inline(never)]
+pub fn last_job(deps: &purge::Deps<Incidents, Notify>) -> Box<dyn Job> {
+    purge::last_job(deps)
+}

@@ -3,19 +3,24 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::clock::within;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Pacer, Reporter};
 use pd_pipeline::stage::{DECIDE_MAX, Handle, ProcessEnv, Watchdog};
 use pd_pipeline::{compiled, purge};
 use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 use super::config::Config;
-use super::stores::Stores;
+use super::stores::{StoreKind, Stores};
 use crate::status::load::Load;
 
+/// How long the last job may delay the end of the process.
+const LAST_JOB_MAX: Duration = Duration::from_secs(1);
+
 /// The task that runs snapshots, truncation, archiving and expiry; the reporter for the heartbeat; and the status of
-/// all.
+/// all. On files, the task takes a last snapshot after the shutdown, which shortens the next start.
 pub(super) fn background_jobs(
     config: &Config,
     world: &ProcessEnv,
@@ -47,7 +52,24 @@ pub(super) fn background_jobs(
         false => pacer,
     };
     let heartbeat = pacer.reporter("heartbeat");
-    (pacer.run(compiled::purge_jobs(&deps)), heartbeat, statuses)
+    let is_on_files = matches!(stores.kind, StoreKind::Files(_));
+    let work = async move {
+        pacer.run(compiled::purge_jobs(&deps)).await;
+        if is_on_files {
+            run_last_job(&deps).await;
+        }
+    };
+    (work, heartbeat, statuses)
+}
+
+async fn run_last_job(deps: &purge::Deps<Incidents, Notify>) {
+    let (clock, ids) = (Arc::clone(&deps.world.clock), Arc::clone(&deps.world.ids));
+    let (unpaced, _) = Pacer::new(clock, ids, CancellationToken::new(), pacer::Settings::without_controls());
+    let mut job = compiled::last_job(deps);
+    let mut pace = unpaced.pace(job.name());
+    if let Some(Err(error)) = within(&*deps.world.clock, LAST_JOB_MAX, job.round(&mut pace)).await {
+        tracing::warn!(%error, "no last snapshot: the next start takes longer");
+    }
 }
 
 /// Aborts the process when the rules of a stage run for too long: the next start decides more cautiously.

@@ -19,15 +19,19 @@ use pd_domain::incidents::input::Input;
 use pd_domain::incidents::state::State;
 use pd_store::archive::Archive;
 use pd_store::journal::JournalName;
+use tokio::sync::mpsc;
 
 use self::archiving::Archiving;
 use self::doors::Doors;
 use self::expiry::Expiry;
 use self::stage_journal::StageJournal;
 use crate::pacer::Job;
-use crate::stage::{Handle, ProcessEnv, Stage};
+use crate::stage::{self, Handle, ProcessEnv, Stage};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// A start reads less than this in no time.
+const LAST_SNAPSHOT_BYTES: u64 = 1 << 20;
 
 /// The shortest pause between two rounds.
 const LOOK_MIN: Duration = Duration::from_secs(1);
@@ -100,6 +104,12 @@ pub struct Deps<I: Stage, N: Stage> {
     pub settings: Settings,
 }
 
+impl<I: Stage, N: Stage> Deps<I, N> {
+    fn halts(&self) -> Vec<mpsc::Sender<stage::Error>> {
+        vec![self.incidents.halt.clone(), self.notify.halt.clone()]
+    }
+}
+
 impl<I: Stage, N: Stage> Clone for Deps<I, N> {
     fn clone(&self) -> Self {
         Self {
@@ -119,27 +129,37 @@ where
     N: Stage,
 {
     let Deps { world, incidents, notify, settings, .. } = parts;
-    let (of_incidents, of_notify) = (incidents.replica.clone(), notify.replica.clone());
-    let halts = vec![incidents.halt.clone(), notify.halt.clone()];
+    let of_notify = notify.replica.clone();
     vec![
         Box::new(StageJournal::new(
             "incidents journal",
             (JournalName::incidents(), Arc::clone(&world.incidents)),
-            (incidents.clone(), halts.clone()),
+            (incidents.clone(), parts.halts()),
             move || of_notify.borrow().cursors.get(&JournalName::incidents()).cloned(),
             (Arc::clone(&world.clock), *settings),
         )),
-        Box::new(StageJournal::new(
-            "notify journal",
-            (JournalName::notify(), Arc::clone(&world.notify)),
-            (notify.clone(), halts),
-            move || of_incidents.borrow().cursors.get(&JournalName::notify()).cloned(),
-            (Arc::clone(&world.clock), *settings),
-        )),
+        Box::new(notify_journal(parts, *settings)),
         Box::new(Doors { deps: parts.clone() }),
         Box::new(Archiving::new(parts.clone())),
         Box::new(Expiry { deps: parts.clone() }),
     ]
+}
+
+/// A job for the end of a process whose next start has to wait for both states. That of `notify` is small, but its journal
+/// is as long as the other.
+pub fn last_job<I: Stage, N: Stage>(parts: &Deps<I, N>) -> Box<dyn Job> {
+    Box::new(notify_journal(parts, Settings { snapshot_bytes: LAST_SNAPSHOT_BYTES, ..parts.settings }))
+}
+
+fn notify_journal<I: Stage, N: Stage>(parts: &Deps<I, N>, settings: Settings) -> StageJournal<N> {
+    let of_incidents = parts.incidents.replica.clone();
+    StageJournal::new(
+        "notify journal",
+        (JournalName::notify(), Arc::clone(&parts.world.notify)),
+        (parts.notify.clone(), parts.halts()),
+        move || of_incidents.borrow().cursors.get(&JournalName::notify()).cloned(),
+        (Arc::clone(&parts.world.clock), settings),
+    )
 }
 
 #[cfg(test)]
