@@ -53,7 +53,7 @@ impl Installation {
         Self::start_adjusted(cluster, &DATACENTERS, EMAIL_USERS, "", &|rig| rig.set_program(program))
     }
 
-    fn start_adjusted(
+    pub(super) fn start_adjusted(
         cluster: &Cluster,
         homes: &[Datacenter],
         mailed: usize,

@@ -15,5 +15,5 @@ mod scenario;
 pub use drills::drill;
 pub use figures::Figures;
 pub use installation::{Installation, configuration};
-pub use replay::{Course, Intake, ReplayResult, Trouble, replay, warm_up};
+pub use replay::{Course, Intake, ReplayResult, Trouble, capacity, replay, warm_up};
 pub use scenario::{Failure, Pace, run};

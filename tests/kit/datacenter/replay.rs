@@ -161,6 +161,15 @@ pub fn warm_up(cluster: &Cluster, part: Duration) -> Vec<f64> {
     taken
 }
 
+/// The pages per second of a new installation of this program, in the newest format that it has.
+pub fn capacity(cluster: &Cluster, program: &str, part: Duration) -> f64 {
+    let installation =
+        Installation::start_adjusted(cluster, &DATACENTERS, 0, "", &|rig| rig.set_program(program));
+    // The first release has only one format, and no such command.
+    installation.servers[0].pd(&["store", "upgrade"]);
+    Run::of(cluster, &installation, Course { trouble: Trouble::Overload, controls: true, part }).capacity().0
+}
+
 struct Run<'a> {
     cluster: &'a Cluster,
     installation: &'a Installation,
