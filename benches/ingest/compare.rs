@@ -20,7 +20,14 @@ const BURST: u64 = 10_000;
 const OPEN_INCIDENTS: u64 = 100_000;
 const BURST_RATE: &str = "webhooks a second in a burst";
 
-type Figures = Vec<(&'static str, f64)>;
+/// The parts of a server, and the names of their threads.
+const PARTS: [(&str, &[&str]); 3] = [
+    ("HTTP and sending", &["tokio"]),
+    ("the stages", &["pd-stage"]),
+    ("SQLite", &["pd-write", "pd-read", "pd-checkpoint"]),
+];
+
+type Figures = Vec<(String, f64)>;
 
 pub(crate) fn run(options: &Options, against: &str) {
     let programs = [pd_kit::program(), against.to_owned()];
@@ -38,7 +45,7 @@ pub(crate) fn run(options: &Options, against: &str) {
         let [ours, theirs] =
             rounds.each_ref().map(|rounds| median(rounds.iter().map(|round| round[place].1).collect()));
         figure(name, format!("{ours:.2} against {theirs:.2}, ratio {:.2}", ours / theirs));
-        if *name == BURST_RATE && !of_alertmanager.is_empty() {
+        if name == BURST_RATE && !of_alertmanager.is_empty() {
             let theirs = median(of_alertmanager.clone());
             figure(
                 "the same, and Alertmanager's",
@@ -67,28 +74,46 @@ fn load_on(rig: &Rig, options: &Options, end: End) -> Plan {
 /// Rates as shares of that of a server which only commits events in groups.
 fn accepting(program: &str, options: &Options) -> Figures {
     let end = End::After(options.seconds);
-    let limit = {
+    let limit = || {
         let folder = tempfile::tempdir().unwrap();
         let comparator = Comparator::with_store(folder.path());
         let template = Template::trigger(&comparator.address, &"0".repeat(32));
         load::run(&plan(options.connections, &comparator.address, template, end)).rate()
     };
-    let share =
-        |rig: &Rig, keys_from| load::run(&Plan { keys_from, ..load_on(rig, options, end) }).rate() / limit;
-    let held = {
-        let rig = start(prepare(program, ""));
-        rig.ok(&["maintenance", "create", "--service", "default", "--for", "1h"]);
-        share(&rig, Some(1))
+    // The limit anew for each: the speed of a shared machine changes within seconds.
+    let measure = |name: &str, rig: Rig, keys_from| {
+        let limit = limit();
+        let load = load::run(&Plan { keys_from, ..load_on(&rig, options, end) });
+        [vec![(format!("accepting, {name}"), load.rate() / limit)], profile(name, &rig, load.accepted)]
+            .concat()
     };
-    // Without a terminal, each page fails at once, and the next level is paged.
-    let paged = share(&start(prepare(program, "")), Some(1));
-    let one_key = share(&start(prepare(program, "")), None);
-    vec![("accepting, no pages", held), ("accepting, two levels", paged), ("accepting, one key", one_key)]
+    let held = start(prepare(program, ""));
+    held.ok(&["maintenance", "create", "--service", "default", "--for", "1h"]);
+    [
+        measure("no pages", held, Some(1)),
+        // Without a terminal, each page fails at once, and the next level is paged.
+        measure("two levels", start(prepare(program, "")), Some(1)),
+        measure("one key", start(prepare(program, "")), None),
+    ]
+    .concat()
+}
+
+/// The processor time of each part for one event, until all is done with it.
+fn profile(name: &str, rig: &Rig, events: u64) -> Figures {
+    server::wait_done(rig, TIMEOUT);
+    let micros =
+        |threads| server::processor_of_threads(rig.pid(), threads).as_secs_f64() * 1e6 / events as f64;
+    PARTS.map(|(part, threads)| (format!("  {name}, us an event in {part}"), micros(threads))).into()
+}
+
+fn named<const N: usize>(figures: [(&str, f64); N]) -> Figures {
+    figures.map(|(name, value)| (name.to_owned(), value)).into()
 }
 
 fn webhooks(program: &str, options: &Options) -> Figures {
     let (receiver, rig) = (Receiver::start(), start(prepare(program, WEBHOOKS_ALLOWED)));
     let idle = server::resident(rig.pid()) as f64 / 1e6;
+    let own = server::resident_anonymous(rig.pid()) as f64 / 1e6;
     server::page_by_webhook(&rig, &receiver.url);
     let mut connection = Connection::open(&rig.context().address).unwrap();
     let alone = |number| {
@@ -100,7 +125,9 @@ fn webhooks(program: &str, options: &Options) -> Figures {
     };
     let latency = median((1..=ALONE).map(alone).collect());
     let rate = burst(&receiver, &load_on(&rig, options, End::Accepted(BURST)));
-    vec![("idle memory, MB", idle), ("one event to its webhook, p50, ms", latency), (BURST_RATE, rate)]
+    let figures = [("one event to its webhook, p50, ms", latency), (BURST_RATE, rate)];
+    let memory = [("idle memory, MB", idle), ("  of that, not pages of files", own)];
+    [named(memory), named(figures), profile("burst", &rig, ALONE + BURST)].concat()
 }
 
 /// Webhooks a second, from the first event to the last webhook.
@@ -116,7 +143,8 @@ fn many_open(program: &str, options: &Options) -> Figures {
     let idle = server::resident(rig.pid());
     let count = load::run(&load_on(&rig, options, End::Accepted(OPEN_INCIDENTS))).accepted as f64;
     server::wait_done(&rig, TIMEOUT).unwrap();
-    let memory = (server::resident(rig.pid()) - idle) as f64 / count / 1000.0;
+    let memory = |rig: &Rig| (server::resident(rig.pid()) - idle) as f64 / count / 1000.0;
+    let after_storm = memory(&rig);
     rig.keep_address();
     rig.term();
     let stored = |file: &str| {
@@ -133,12 +161,13 @@ fn many_open(program: &str, options: &Options) -> Figures {
             .is_ok_and(|answer| answer.status == status)));
         clock.monotonic().as_secs_f64()
     };
-    vec![
+    named([
         ("an incident in the journals, KB", journals),
-        ("an incident in memory, KB", memory),
+        ("an incident in memory after the storm, KB", after_storm),
         ("start, until an event is accepted, s", until("POST", "/v2/enqueue", Some(body.as_bytes()), 202)),
         ("start, until all is loaded, s", until("GET", "/users/me", None, 200)),
-    ]
+        ("an incident in memory after the start, KB", memory(&rig)),
+    ])
 }
 
 /// Its webhooks a second with a group for each alert; `None` if Debian's is not installed.

@@ -106,7 +106,12 @@ pub fn resident(pid: u32) -> u64 {
     kilobytes * 1024
 }
 
-/// The most that it ever was.
+/// The part of it that the system cannot read again from files.
+pub fn resident_anonymous(pid: u32) -> u64 {
+    number(&format!("/proc/{pid}/status"), "RssAnon:") * 1024
+}
+
+/// The most resident memory that it ever had.
 pub fn resident_peak(pid: u32) -> u64 {
     number(&format!("/proc/{pid}/status"), "VmHWM:") * 1024
 }
@@ -123,7 +128,18 @@ pub fn written(pid: u32) -> u64 {
 
 /// The processor time that a process has used.
 pub fn processor(pid: u32) -> Duration {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
+    processor_in(&std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap())
+}
+
+/// The same for its running threads whose names begin with one of these.
+pub fn processor_of_threads(pid: u32, names: &[&str]) -> Duration {
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap();
+    let stats = threads.filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("stat")).ok());
+    let is_named = |stat: &String| names.iter().any(|name| stat.contains(&format!("({name}")));
+    stats.filter(is_named).map(|stat| processor_in(&stat)).sum()
+}
+
+fn processor_in(stat: &str) -> Duration {
     // The name may contain anything but ends at the last parenthesis; user and system time are fields 12 and 13 after
     // it.
     let fields: Vec<&str> = stat.rsplit(')').next().unwrap().split_whitespace().collect();
