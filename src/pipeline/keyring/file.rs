@@ -89,7 +89,7 @@ impl KeyFile {
 
     pub(super) fn read(path: &Path) -> Result<Self, Error> {
         let text =
-            fs::read_to_string(path).map_err(|source| Error::File { path: path.to_owned(), source })?;
+            fs::read_to_string(path).map_err(|reason| Error::File { path: path.to_owned(), reason })?;
         Self::parse(&text).ok_or_else(|| Error::Malformed(path.to_owned()))
     }
 
@@ -118,7 +118,7 @@ impl KeyFile {
         lines.extend(self.old.iter().map(|(old, at)| format!("old {} {}", text(old), at.to_iso())));
         lines.extend(self.fingerprints.iter().map(|with| format!("fingerprints {}", text(with))));
         disk::replace(path, (lines.join("\n") + "\n").as_bytes())
-            .map_err(|source| Error::File { path: path.to_owned(), source })
+            .map_err(|reason| Error::File { path: path.to_owned(), reason })
     }
 
     pub(super) fn keyring(&self) -> Keyring {

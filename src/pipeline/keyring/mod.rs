@@ -32,8 +32,8 @@ const KEY_BYTES: usize = 32;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("cannot use the key file {}: {source}", path.display())]
-    File { path: PathBuf, source: io::Error },
+    #[error("cannot use the key file {}: {reason}", path.display())]
+    File { path: PathBuf, reason: io::Error },
     #[error("the key file {} does not hold a key: expected a first line of 43 base64 characters", .0.display())]
     Malformed(PathBuf),
     /// A rotation must be finished first, or none has started.
@@ -101,9 +101,9 @@ impl Keyring {
 
     /// Creates a key file durably; it must not exist yet.
     pub fn create(path: &Path, ids: &dyn Ids) -> Result<Self, Error> {
-        if path.try_exists().map_err(|source| Error::File { path: path.to_owned(), source })? {
-            let source = io::ErrorKind::AlreadyExists.into();
-            return Err(Error::File { path: path.to_owned(), source });
+        if path.try_exists().map_err(|reason| Error::File { path: path.to_owned(), reason })? {
+            let reason = io::ErrorKind::AlreadyExists.into();
+            return Err(Error::File { path: path.to_owned(), reason });
         }
         let made = file::KeyFile::new(ids);
         made.write(path)?;
