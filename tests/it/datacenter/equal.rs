@@ -11,6 +11,7 @@ use pd_kit::datacenter::Installation;
 use pd_kit::datacenter::installation::status;
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::{Rig, poll};
+use pd_wire::status::Stage;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -150,9 +151,12 @@ fn the_one_whose_clock_is_right_works(installation: &Installation) {
     let [wrong, right] = &installation.servers[..] else { panic!("there are two") };
     installation.wait_ready();
     let (mut number, mut accepted) = (0, BTreeSet::new());
-    let works = |rig: &Rig| {
+    // The kinds of work, with their stages. The servers can have some each.
+    let work = |rig: &Rig| -> BTreeSet<(String, String)> {
         let stages = status(rig).map(|status| status.process.stages).unwrap_or_default();
-        stages.iter().any(|stage| stage.works_on.as_ref().is_some_and(|works| !works.is_empty()))
+        let kinds =
+            |stage: Stage| stage.works_on.into_iter().flatten().map(move |kind| (stage.name.clone(), kind));
+        stages.into_iter().flat_map(kinds).collect()
     };
     let found = poll(TIMEOUT, || {
         number += 1;
@@ -165,8 +169,8 @@ fn the_one_whose_clock_is_right_works(installation: &Installation) {
                 status => panic!("{status}: {}", rig.output()),
             }
         }
-        let (right_works, wrong_works) = (works(right), works(wrong));
-        if wrong_works && !right_works {
+        let (of_right, of_wrong) = (work(right), work(wrong));
+        if !of_wrong.is_subset(&of_right) {
             // The other server was too busy to be first. Freezing the worker lets the other take over.
             wrong.signal(Signal::STOP);
             poll(TIMEOUT, || {
@@ -175,11 +179,11 @@ fn the_one_whose_clock_is_right_works(installation: &Installation) {
                 if right.trigger(&key).status == 202 {
                     accepted.insert(key);
                 }
-                works(right)
+                of_wrong.is_subset(&work(right))
             });
             wrong.signal(Signal::CONT);
         }
-        right_works && !wrong_works
+        !of_right.is_empty() && of_wrong.is_empty()
     });
     assert!(found, "{:?}\n{:?}", status(wrong), status(right));
     right.wait_until("every accepted event is an incident", TIMEOUT, || {
