@@ -9,6 +9,7 @@ use pd_domain::user::Channel;
 use pd_store::journal::JournalName;
 use uuid::Uuid;
 
+use crate::simulation::CHECK_INTERVAL;
 use crate::simulation::overload::OVERLOAD_PERIOD;
 use crate::simulation::process::short_id;
 
@@ -18,8 +19,9 @@ const TOKENS_NEEDED: f64 = 3.0;
 const PER_SUCCESS: f64 = 0.1;
 const REFILL_EVERY: Duration = Duration::from_secs(10);
 
-/// No process takes work over sooner than this.
-const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(4);
+/// No process takes work over sooner than this while the store is slow, and only then does one freeze. An entry is seen
+/// here up to one check after it was written.
+const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(3).saturating_sub(CHECK_INTERVAL);
 /// How long an event may wait for a stage that never stalled: what doors allow, and what they do not know yet.
 const EVENT_WAIT_MAX: Duration = Duration::from_secs(90);
 /// A door may take a stage that has stalled for this long for one that nobody runs.
