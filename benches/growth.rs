@@ -2,7 +2,8 @@
 //!
 //! `cargo bench --bench growth` runs everyday operations with the real binary on two installations, one ten times as
 //! large as the other. For each operation it prints the server's processor time at N and at 10 N, their ratio and the
-//! bound; it fails if a bound is exceeded. Other load on the machine does not change processor time.
+//! bound; it fails if a bound is exceeded. The times are medians of rounds in turn: the speed of a shared machine changes
+//! within seconds.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
 
 use std::process::ExitCode;
@@ -16,8 +17,9 @@ use serde_json::{Value, json};
 const USERS: usize = 1_000;
 /// The largest permitted ratio.
 const RATIO_MAX: f64 = 15.0;
-/// Operations that cannot be repeated, such as the first application, are measured once. The others are repeated until
-/// they have taken this long, because the kernel counts in hundredths of a second.
+const ROUNDS: usize = 5;
+/// Operations that cannot be repeated, such as the first application, are measured once a round. The others are
+/// repeated until they have taken this long, because the kernel counts in hundredths of a second.
 const DURATION_MIN: Duration = Duration::from_millis(300);
 const TICK: Duration = Duration::from_millis(10);
 /// Number of services that group alerts. Operations that run only once must take several ticks.
@@ -26,12 +28,13 @@ const GROUPED: usize = 5;
 const PAGE: usize = 100;
 
 fn main() -> ExitCode {
-    let small = Installation::new(USERS).measure();
-    let large = Installation::new(10 * USERS).measure();
+    let round = |_| [USERS, 10 * USERS].map(|users| Installation::new(users).measure());
+    let rounds: [_; ROUNDS] = std::array::from_fn(round);
     println!("\n{:<44} {:>10} {:>10} {:>7} {:>6}", "server's time (ms)", "N", "10 N", "ratio", "bound");
     let mut broken = 0;
-    for ((what, one), (_, ten)) in small.iter().zip(&large) {
-        let ratio = ten.as_secs_f64() / one.max(&Duration::from_micros(1)).as_secs_f64();
+    for (place, (what, _)) in rounds[0][0].iter().enumerate() {
+        let [one, ten] = [0, 1].map(|size| median(rounds.each_ref().map(|round| round[size][place].1)));
+        let ratio = ten.as_secs_f64() / one.max(Duration::from_micros(1)).as_secs_f64();
         let (one, ten) = (one.as_secs_f64() * 1000.0, ten.as_secs_f64() * 1000.0);
         let said = if ratio > RATIO_MAX { " BROKEN" } else { "" };
         println!("{what:<44} {one:>10.1} {ten:>10.1} {ratio:>7.1} {RATIO_MAX:>6}{said}");
@@ -42,6 +45,11 @@ fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
+}
+
+fn median(mut times: [Duration; ROUNDS]) -> Duration {
+    times.sort_unstable();
+    times[ROUNDS / 2]
 }
 
 struct Installation {
