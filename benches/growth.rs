@@ -10,6 +10,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
+use pd_kit::bench::median;
 use pd_kit::rig::{self, Rig};
 use serde_json::{Value, json};
 
@@ -33,7 +34,7 @@ fn main() -> ExitCode {
     println!("\n{:<44} {:>10} {:>10} {:>7} {:>6}", "server's time (ms)", "N", "10 N", "ratio", "bound");
     let mut broken = 0;
     for (place, (what, _)) in rounds[0][0].iter().enumerate() {
-        let [one, ten] = [0, 1].map(|size| median(rounds.each_ref().map(|round| round[size][place].1)));
+        let [one, ten] = [0, 1].map(|size| median(rounds.iter().map(|round| round[size][place].1).collect()));
         let ratio = ten.as_secs_f64() / one.max(Duration::from_micros(1)).as_secs_f64();
         let (one, ten) = (one.as_secs_f64() * 1000.0, ten.as_secs_f64() * 1000.0);
         let said = if ratio > RATIO_MAX { " BROKEN" } else { "" };
@@ -45,11 +46,6 @@ fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     ExitCode::SUCCESS
-}
-
-fn median(mut times: [Duration; ROUNDS]) -> Duration {
-    times.sort_unstable();
-    times[ROUNDS / 2]
 }
 
 struct Installation {

@@ -32,6 +32,7 @@ use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::bench::load::{self, End, Load, Plan, Template};
+use pd_kit::bench::median;
 use pd_kit::bench::server;
 use pd_kit::rig::Rig;
 
@@ -128,11 +129,6 @@ fn figure(name: &str, value: impl Display) {
 
 fn millis(duration: Duration) -> String {
     format!("{:.2} ms", duration.as_secs_f64() * 1000.0)
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
 }
 
 /// Measures how long the disk takes to sync a small write.

@@ -101,9 +101,7 @@ pub fn median<T>(runs: usize, mut run: impl FnMut() -> T) -> Duration {
         let _result = std::hint::black_box(run());
         clock.monotonic().saturating_sub(began)
     };
-    let mut took: Vec<Duration> = (0..runs).map(timed).collect();
-    took.sort_unstable();
-    took[runs / 2]
+    super::median((0..runs).map(timed).collect())
 }
 
 fn routing_key() -> RoutingKey {
