@@ -55,7 +55,6 @@ fn measure(state: &State, answer: Answer, number: IncidentNumber) -> Duration {
 /// An installation in which so many incidents wait for its owner.
 fn with_incidents(count: usize) -> State {
     let mut state = installation();
-    submit(&mut state, Operation::EnableFormat { format: format::NEWEST });
     let events: Vec<_> = (0..count).map(event).collect();
     let state = events.chunks(1_000).fold(state, |state, batch| decide(&state, batch, NOW).state);
     assert_eq!(state.incidents.len(), events.len());

@@ -1,6 +1,6 @@
 //! Runs many seeds of the simulation on all cores.
 //!
-//! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|answers|senders] [--trace]`
+//! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|answers|senders|upgrade] [--trace]`
 //! prints seeds per second. If a seed fails, it prints the seed and its trace, and the exit code is 1. `--keep-going`
 //! runs all seeds and names those that failed. `--restored` runs only seeds in which stores are restored. `--mutants
 //! [--only NAME]` searches for a seed that finds each deliberate bug, and prints how many were needed; it needs
@@ -43,7 +43,8 @@ fn main() -> ExitCode {
         Some("overload") => &[Mode::Overload],
         Some("answers") => &[Mode::Answers],
         Some("senders") => &[Mode::Senders],
-        _ => &[Mode::Safety, Mode::Liveness, Mode::Answers, Mode::Senders],
+        Some("upgrade") => &[Mode::Upgrade],
+        _ => &[Mode::Safety, Mode::Liveness, Mode::Answers, Mode::Senders, Mode::Upgrade],
     };
     let from = arguments.number("--from", 1);
     if arguments.has("--trace") {

@@ -35,9 +35,8 @@ pub enum ActionKind {
     Change,
     CreateOverride,
     DeleteOverride,
-    /// From format 6 on.
     Swap,
-    /// Any other change of who is on call: going away, for example. From format 6 on.
+    /// Any other change of who is on call: going away, for example.
     ChangeShifts,
 }
 

@@ -51,7 +51,7 @@ pub enum Channel {
     Telegram,
     /// By a provider that the configuration describes: `[deliver.gateway.NAME]`.
     Gateway,
-    /// Notification in a browser, or in the app that it has installed. From format 6 on.
+    /// Notification in a browser, or in the app that it has installed.
     WebPush,
 }
 
@@ -92,8 +92,6 @@ pub struct ChannelSpec {
     pub needs_code: bool,
     /// The address of the canaries of drills. Nobody else has it, and nothing is sent there.
     pub canary: Option<&'static str>,
-    /// The first format of stored data that knows it.
-    pub since_format: u16,
 }
 
 /// Who sends a channel's messages.
@@ -172,7 +170,6 @@ impl Channel {
                 extra: Some(ExtraField::ShortEmail),
                 needs_code: false,
                 canary: Some("drill@pd.invalid"),
-                since_format: 1,
             },
             Self::Webhook => ChannelSpec {
                 contact_type: "webhook_contact_method",
@@ -198,7 +195,6 @@ impl Channel {
                 extra: Some(ExtraField::Secret),
                 needs_code: false,
                 canary: Some("https://pd.invalid/drill"),
-                since_format: 1,
             },
             Self::Console => ChannelSpec {
                 contact_type: "console_contact_method",
@@ -225,7 +221,6 @@ impl Channel {
                 extra: None,
                 needs_code: false,
                 canary: Some("drill"),
-                since_format: 1,
             },
             Self::Sms => Self::telephone("sms_contact_method", "SMS"),
             Self::Phone => ChannelSpec {
@@ -247,7 +242,6 @@ impl Channel {
                 label: "Subscription",
                 is_patient: true,
                 canary: None,
-                since_format: 4,
                 ..Self::Webhook.spec()
             },
             Self::Ntfy => ChannelSpec {
@@ -268,7 +262,6 @@ impl Channel {
                 extra: Some(ExtraField::Secret),
                 needs_code: true,
                 canary: Some("https://pd.invalid/drill"),
-                since_format: 4,
             },
             Self::WebPush => ChannelSpec {
                 contact_type: "web_push_contact_method",
@@ -276,7 +269,6 @@ impl Channel {
                 for_teams: false,
                 extra: None,
                 needs_code: false,
-                since_format: format::APP,
                 ..Self::Ntfy.spec()
             },
             Self::Pushover => {
@@ -310,7 +302,6 @@ impl Channel {
             for_teams: true,
             privacy: Some(PrivateData::Credential),
             extra: None,
-            since_format: 4,
             ..Self::telephone(contact_type, label)
         }
     }
@@ -335,7 +326,6 @@ impl Channel {
             extra: Some(ExtraField::CountryCode),
             needs_code: true,
             canary: Some("drill"),
-            since_format: 1,
         }
     }
 
@@ -374,11 +364,6 @@ impl Channel {
     pub fn of_contact_type(kind: &str) -> Option<Self> {
         let kind = kind.strip_suffix("_reference").unwrap_or(kind);
         Self::of_users().find(|channel| channel.spec().contact_type == kind)
-    }
-
-    /// Why stored data cannot name it in the format of a state; `None`: they can.
-    pub fn refusal(self, switched: u16) -> Option<String> {
-        format::refusal(switched, self.spec().since_format)
     }
 
     /// The channel of contact methods with this name.

@@ -104,9 +104,9 @@ pub enum Operation {
     EnableFormat {
         format: u16,
     },
-    /// Revoke all links to incident pages. From format 3 on.
+    /// Revoke all links to incident pages.
     RevokeLinks,
-    /// Replace users' own keys by ones sealed with another key of the installation. From format 3 on.
+    /// Replace users' own keys by ones sealed with another key of the installation.
     RenewUserKeys(Vec<ResealedKey>),
     CreateIncident(Box<NewIncident>),
     /// All of them, or none.
@@ -349,7 +349,7 @@ pub enum Operation {
     DeleteTeam {
         id: TeamId,
     },
-    /// Create an object of a kind that has no operations of its own, or replace one. From format 4 on.
+    /// Create an object of a kind that has no operations of its own, or replace one.
     Save {
         /// `None`: a new object.
         id: Option<ObjectId>,
@@ -362,7 +362,7 @@ pub enum Operation {
         id: ObjectId,
     },
     /// Execute these operations, or none, for a user who answered a message. The timelines of the incidents that they
-    /// change say by which contact method. From format 4 on.
+    /// change say by which contact method.
     Answer {
         /// One of the requester's.
         contact_method: ContactMethodId,
@@ -370,7 +370,7 @@ pub enum Operation {
         incidents: Vec<IncidentNumber>,
         operations: Vec<Operation>,
     },
-    /// Record that a message did not arrive after all, although a provider had accepted it. From format 4 on.
+    /// Record that a message did not arrive after all, although a provider had accepted it.
     ReportUndelivered {
         /// The incidents that the message was about.
         incidents: Vec<IncidentNumber>,
@@ -380,12 +380,11 @@ pub enum Operation {
         receipt: Arc<str>,
         reason: Arc<str>,
     },
-    /// Send a test message by each of a user's contact methods. From format 4 on.
+    /// Send a test message by each of a user's contact methods.
     TestContactMethods {
         user: UserId,
     },
-    /// Record that its owner got the code that was sent to a new address. The requester has checked the code. From format 4
-    /// on.
+    /// Record that its owner got the code that was sent to a new address. The requester has checked the code.
     VerifyContactMethod {
         user: UserId,
         id: ContactMethodId,
@@ -394,35 +393,33 @@ pub enum Operation {
     },
     /// Apply this configuration in this order: all of it, or none.
     Configure(Vec<Desired>),
-    /// Creates both overrides, or none. From format 5 on.
+    /// Creates both overrides, or none.
     SwapShifts {
         schedule: ScheduleId,
         overrides: [NewOverride; 2],
     },
-    /// Says whether an incident was worth a page. From format 5 on.
+    /// Says whether an incident was worth a page.
     RateIncident {
         incident: IncidentNumber,
         worth_it: bool,
     },
-    /// From format 5 on.
     AdvanceForward(Box<Progress>),
-    /// Decide what an answer means, and do that. From format 6 on.
+    /// Decide what an answer means, and do that.
     ReceiveAnswer(Box<Answer>),
-    /// Somebody has texted STOP or START. From format 6 on.
+    /// Somebody has texted STOP or START.
     ChangeConsent {
         address: Address,
         change: ConsentChange,
     },
-    /// From format 6 on.
     ChangePoll {
         provider: Arc<str>,
         change: PollChange,
     },
-    /// Choose who is paged when an escalation reaches nobody else. From format 6 on.
+    /// Choose who is paged when an escalation reaches nobody else.
     ChooseLastResort {
         user: UserId,
     },
-    /// Give an integration a new key. No earlier one works for longer than `overlap`. From format 6 on.
+    /// Give an integration a new key. No earlier one works for longer than `overlap`.
     ReplaceRoutingKey {
         service: ServiceId,
         id: IntegrationId,
@@ -430,9 +427,7 @@ pub enum Operation {
         routing_key: RoutingKey,
         overlap: Duration,
     },
-    /// From format 6 on.
     RecordActivity(Box<Activity>),
-    /// From format 6 on, like all that follow.
     SetPreferences {
         user: UserId,
         preferences: Preferences,
@@ -804,7 +799,7 @@ pub struct EscalationRuleFields {
     /// Which of the targets are paged.
     #[serde(default, skip_serializing_if = "Strategy::is_default")]
     pub strategy: Strategy,
-    /// Team channels in which it posts. From format 4 on.
+    /// Team channels in which it posts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub channels: Vec<ObjectId>,
 }
@@ -843,9 +838,8 @@ pub enum CommandOutput {
     /// A new link or status update, with the index of its log entry.
     Entry(IncidentNumber, u32),
     Undone(Box<UndoResult>),
-    /// From format 6 on.
     Answered(Box<AnswerResult>),
-    /// A new request for cover. From format 6 on.
+    /// A new request for cover.
     Cover(u32),
     Changed,
     /// Everything was as requested already.

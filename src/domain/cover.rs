@@ -1,4 +1,4 @@
-//! Requests for cover: a user offers shifts to colleagues, and the first who accepts has them. From format 6 on.
+//! Requests for cover: a user offers shifts to colleagues, and the first who accepts has them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -49,10 +49,10 @@ pub enum Desired {
     /// All global event rules.
     Rules(Vec<DesiredRule>),
     Window(Box<DesiredWindow>),
-    /// An object of a kind that has no variant of its own. From format 4 on.
+    /// An object of a kind that has no variant of its own.
     Object(Box<DesiredObject>),
     Gone(Deletion),
-    /// Another name for an object that is known by its name. From format 6 on.
+    /// Another name for an object that is known by its name.
     Renamed(Kind, ObjectId, Arc<str>),
 }
 
@@ -100,7 +100,7 @@ pub struct DesiredTeam {
     pub description: Option<Arc<str>>,
     /// All members; `None`: unchanged.
     pub members: Option<Vec<DesiredMember>>,
-    /// How long before each shift its user gets a test page; `None`: not at all. From format 4 on.
+    /// How long before each shift its user gets a test page; `None`: not at all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_before_shift: Option<Duration>,
 }
@@ -166,7 +166,7 @@ pub struct DesiredLevel {
     pub targets: Vec<DesiredTarget>,
     /// Which of the targets are paged.
     pub strategy: Strategy,
-    /// Team channels in which it posts. From format 4 on.
+    /// Team channels in which it posts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub channels: Vec<Arc<str>>,
 }

@@ -1,5 +1,5 @@
 //! What some senders can ask for and Events v2 cannot say. A door stores it beside the event, so that no sender of plain
-//! events can write it, and so that it keeps its order with them. From format 5 on.
+//! events can write it, and so that it keeps its order with them.
 
 use std::sync::Arc;
 
@@ -39,7 +39,6 @@ pub struct Directions {
     /// Replaces the event's action.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update: Option<AlertUpdate>,
-    /// It has an effect from format 6 on, like the fields below.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<SenderOrder>,
     /// Whether the summary says the present state, so that a repeat replaces the title.

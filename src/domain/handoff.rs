@@ -1,4 +1,4 @@
-//! What the next user is told at a handoff: the open incidents, and the note of the last. From format 6 on.
+//! What the next user is told at a handoff: the open incidents, and the note of the last.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -38,7 +38,7 @@ pub struct Heartbeat {
     pub key: RoutingKey,
     /// Expected time between pings; zero with `cron`.
     pub period: Duration,
-    /// When pings are expected, instead of a period. From format 5 on.
+    /// When pings are expected, instead of a period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cron: Option<Cron>,
     /// How late a ping may be.

@@ -656,13 +656,13 @@ pub enum LogEntryKind {
         /// May be empty.
         text: Arc<str>,
     },
-    /// Its service was changed shortly before it opened. From format 5 on.
+    /// Its service was changed shortly before it opened.
     PrecededByChange {
         summary: Arc<str>,
         href: Option<Arc<str>>,
         made_at: Timestamp,
     },
-    /// A user said whether it was worth a page. From format 5 on.
+    /// A user said whether it was worth a page.
     Rated {
         worth_it: bool,
     },
@@ -822,7 +822,7 @@ pub enum NotifyOutcome {
     },
     /// It is unknown whether the provider accepted it. It is not sent again; the next contact method is used.
     Unknown { reason: Arc<str> },
-    /// The provider had accepted it, and reported later that it did not arrive. From format 4 on.
+    /// The provider had accepted it, and reported later that it did not arrive.
     Undelivered {
         /// The provider's id of the message.
         receipt: Arc<str>,

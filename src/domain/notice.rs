@@ -1,4 +1,4 @@
-//! Messages that tell users what concerns them, and are about no incident. None of them wakes anybody. From format 6 on.
+//! Messages that tell users what concerns them, and are about no incident. None of them wakes anybody.
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};

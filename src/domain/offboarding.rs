@@ -1,4 +1,4 @@
-//! What a user who leaves is responsible for, and who is proposed to take it over. From format 6 on.
+//! What a user who leaves is responsible for, and who is proposed to take it over.
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};

@@ -51,7 +51,7 @@ pub struct EscalationRule {
     /// Which of the targets are paged.
     #[serde(default, skip_serializing_if = "Strategy::is_default")]
     pub strategy: Strategy,
-    /// Team channels in which it posts. From format 4 on.
+    /// Team channels in which it posts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub channels: Vec<ObjectId>,
 }

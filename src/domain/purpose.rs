@@ -10,7 +10,7 @@ use super::notice::Notice;
 use super::shift_notice::ShiftNotice;
 
 /// Why somebody gets a message. Those before `Responder` belong to the escalation: the user is to respond, and if
-/// nobody can be reached, escalation continues. Those from `Event` on need format 4.
+/// nobody can be reached, escalation continues.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Purpose {
@@ -44,9 +44,8 @@ pub enum Purpose {
     Post,
     /// A shift starts or ends. It is about no incident.
     Shift(ShiftNotice),
-    /// The user has texted STOP from another contact method. It is about no incident. From format 6 on.
+    /// The user has texted STOP from another contact method. It is about no incident.
     OptedOut,
-    /// From format 6 on.
     Notice(Notice),
 }
 

@@ -45,7 +45,7 @@ pub struct Rule {
     pub stop: bool,
     #[serde(default)]
     pub actions: Actions,
-    /// Only record what it would do. From format 5 on.
+    /// Only record what it would do.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
 }

@@ -1,5 +1,5 @@
 //! The order that a sender gives to the events of an alert. Retries, several instances and slow jobs deliver them in another
-//! one. From format 6 on.
+//! one.
 
 use std::sync::Arc;
 use std::time::Duration;

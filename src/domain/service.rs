@@ -170,13 +170,12 @@ pub struct Integration {
     pub routing_key: RoutingKey,
     pub vendor: Option<ObjectId>,
     pub created_at: Timestamp,
-    /// From format 5 on.
     #[serde(default, skip_serializing_if = "is_default")]
     pub settings: Arc<Settings>,
-    /// If it has one, only signed requests are accepted. From format 5 on.
+    /// If it has one, only signed requests are accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<SigningSecret>,
-    /// Keys that it had before, oldest first. From format 6 on.
+    /// Keys that it had before, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_keys: Vec<FormerKey>,
 }
@@ -219,7 +218,7 @@ pub struct SigningSecret {
     pub text: Sealed,
 }
 
-/// A change of an integration's settings and secret. `None` leaves a field unchanged. From format 5 on.
+/// A change of an integration's settings and secret. `None` leaves a field unchanged.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct IntegrationSetup {
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -227,16 +226,6 @@ pub struct IntegrationSetup {
     /// `Some(None)` removes it.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub secret: Option<Option<SigningSecret>>,
-}
-
-impl IntegrationSetup {
-    /// The first format that can store it; `None` if it changes nothing.
-    pub fn format(&self) -> Option<u16> {
-        let Some(settings) = &self.settings else { return self.secret.as_ref().map(|_| format::SENDERS) };
-        let has_order = settings.templates.as_ref().is_some_and(|it| it.changed_at.is_some());
-        let is_new = has_order || settings.email_accepts.is_some() || settings.responders.is_some();
-        Some(if is_new { format::SENDER_ORDER } else { format::SENDERS })
-    }
 }
 
 /// 32 letters or digits; generated ones are lower-case hex. It allows sending events, and nothing else.

@@ -41,7 +41,7 @@ pub struct ShiftWatch {
     /// At most one for each user.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<ShiftTest>,
-    /// The latest handoff that was considered for a summary. From format 6 on.
+    /// The latest handoff that was considered for a summary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub handed_over_at: Option<Timestamp>,
 }

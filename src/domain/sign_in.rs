@@ -1,4 +1,4 @@
-//! Signing in: codes for one use, invitations, and accounts at an identity provider. From format 6 on.
+//! Signing in: codes for one use, invitations, and accounts at an identity provider.
 //!
 //! The state has no secret. What is typed or opened follows from a code's nonce and the installation's key; whoever submits a
 //! command has checked it.

@@ -1,4 +1,4 @@
-//! What users subscribe to once and for all: status updates, and the weekly report. From format 6 on.
+//! What users subscribe to once and for all: status updates, and the weekly report.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -25,7 +25,7 @@ pub struct Team {
     /// Their services belong to the team, too.
     pub policies: Vec<PolicyId>,
     pub schedules: Vec<ScheduleId>,
-    /// How long before each shift its user gets a test page; `None`: not at all. From format 4 on.
+    /// How long before each shift its user gets a test page; `None`: not at all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_before_shift: Option<Duration>,
     pub created_at: Timestamp,

@@ -16,7 +16,7 @@ use super::incident_event::EventType;
 use super::incidents::state::{State, StoredObject};
 use super::incidents::table::{Object, ObjectRules, object_fields};
 use super::subscriber::{Endpoint, Subscriber};
-use super::user::{ContactHealth, NOTICES_FORMAT};
+use super::user::ContactHealth;
 
 const COUNT_MAX: usize = 2_000;
 const NAME_MAX: usize = 100;
@@ -68,10 +68,6 @@ impl Object for TeamChannel {
 }
 
 impl ObjectRules for TeamChannel {
-    fn format(&self) -> u16 {
-        NOTICES_FORMAT
-    }
-
     fn count_max(&self) -> usize {
         COUNT_MAX
     }

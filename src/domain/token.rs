@@ -31,7 +31,7 @@ pub struct Token {
     pub created_at: Timestamp,
     /// `None`: never.
     pub expires_at: Option<Timestamp>,
-    /// Set if its user got it by signing in. From format 6 on.
+    /// Set if its user got it by signing in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub session: Option<SessionKind>,
 }
@@ -78,6 +78,6 @@ pub enum Scope {
     /// Read and write.
     Full,
     Read,
-    /// Read, with the texts of senders marked: for AI agents. From format 5 on.
+    /// Read, with the texts of senders marked: for AI agents.
     Agent,
 }

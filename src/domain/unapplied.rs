@@ -1,4 +1,4 @@
-//! What was accepted and had no effect on any alert, with the reason. From format 6 on.
+//! What was accepted and had no effect on any alert, with the reason.
 
 use std::sync::Arc;
 use std::time::Duration;

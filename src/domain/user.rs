@@ -43,7 +43,7 @@ pub struct User {
     pub preferences: Preferences,
 }
 
-/// What a user is told besides pages. From format 6 on.
+/// What a user is told besides pages.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Preferences {
     /// No notices of changed shifts, and no summaries at handoffs.
@@ -138,10 +138,10 @@ pub struct ContactHealth {
     /// Whether its owner has not yet shown that messages arrive there, by a code or an answer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unverified: bool,
-    /// When its owner last answered a test that was sent there. From format 6 on.
+    /// When its owner last answered a test that was sent there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test_answered_at: Option<Timestamp>,
-    /// What its owner has last asked of the provider. From format 6 on.
+    /// What its owner has last asked of the provider.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consent: Option<ConsentChange>,
 }
@@ -162,14 +162,11 @@ impl ContactHealth {
         self.test_answered_at.is_some_and(|at| at >= sent_at)
     }
 
-    /// Of a new address, in the format of a state.
-    pub(crate) fn of_new(channel: Channel, format: u16) -> Self {
-        Self { unverified: format >= CONTACT_HEALTH_FORMAT && channel.spec().needs_code, ..Self::default() }
+    /// The health of a new address.
+    pub(crate) fn of_new(channel: Channel) -> Self {
+        Self { unverified: channel.spec().needs_code, ..Self::default() }
     }
 }
-
-/// The first format that has it.
-pub(crate) const CONTACT_HEALTH_FORMAT: u16 = 4;
 
 /// "When an incident of this urgency is assigned to me, use this contact method after that delay." Other
 /// occasions only inform.
@@ -186,7 +183,7 @@ pub struct NotificationRule {
     pub contact_method: ContactMethodId,
 }
 
-/// What a notification rule is for. All but `Page` need [`NOTICES_FORMAT`].
+/// What a notification rule is for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, VariantArray)]
 #[serde(rename_all = "snake_case")]
 pub enum Occasion {
@@ -207,9 +204,6 @@ impl Occasion {
         matches!(self, Self::ShiftStart | Self::ShiftEnd | Self::Handoff)
     }
 }
-
-/// The first format with messages that page nobody: to team channels, and about changes of status and of shifts.
-pub const NOTICES_FORMAT: u16 = 4;
 
 /// Address of the terminal.
 pub const CONSOLE_ADDRESS: &str = "console";

@@ -88,10 +88,6 @@ impl Object for WebhookSubscription {
 }
 
 impl ObjectRules for WebhookSubscription {
-    fn format(&self) -> u16 {
-        4
-    }
-
     fn count_max(&self) -> usize {
         COUNT_MAX
     }

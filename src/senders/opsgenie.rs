@@ -67,12 +67,16 @@ pub fn create(directory: Directory<'_>, integration: &Integration, body: &Value)
             priority(account.id_key, DEFAULT_PRIORITY)
         })
     });
-    let (services, responders) = if state.format >= pd_domain::format::NAMED_TEAMS {
-        (named.services, named.responders)
-    } else {
-        (Vec::new(), named.by_policies(state))
-    };
-    (event, Directions { priority, services, responders, notes, ..Directions::default() })
+    (
+        event,
+        Directions {
+            priority,
+            services: named.services,
+            responders: named.responders,
+            notes,
+            ..Directions::default()
+        },
+    )
 }
 
 pub(crate) fn priority(id_key: IdKey, name: &str) -> Option<PriorityId> {

@@ -13,6 +13,11 @@ use crate::startup::{bootstrap, data_dir};
 /// Why the server does not run, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    #[error(
+        "the data is in storage format {0}, which requires a newer release of pd: upgrade this server, or restore a backup \
+         from before the format upgrade"
+    )]
+    NewerFormat(u16),
     #[error("cannot start: {0}")]
     Runtime(io::Error),
     #[error(transparent)]
@@ -68,7 +73,7 @@ impl Error {
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::ListenForMail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
-            Self::Oidc(_) | Self::Calls(_) => None,
+            Self::NewerFormat(_) | Self::Oidc(_) | Self::Calls(_) => None,
             Self::Halted(_) => Some("start it again, unless a supervisor does".to_owned()),
             Self::UnwantedSocket(_) => {
                 Some("give `ListenStream` in the socket's unit the port of `listen`".to_owned())

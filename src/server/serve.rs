@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use pd_base::clock::{Offset, SharedClock, SystemClock, within};
 use pd_base::ids::{SharedIds, SystemIds};
-use pd_domain::format::PACKED_FORMAT;
 use pd_pipeline::drill::records::Records;
 use pd_pipeline::drill::run::Drills;
 use pd_pipeline::incidents::Incidents;
@@ -110,8 +109,9 @@ pub(super) async fn serve(
         shutdown: server.serving.clone(),
     };
     let listening = tokio::spawn(server.loops.watch("listener", listener.run()));
-    server.start_pipeline(pipeline, stages).await?;
-    let first = server.first_start(&options).await?;
+    let mut upgrade = server.format_upgrade(&options);
+    server.start_pipeline(pipeline, &mut upgrade, stages).await?;
+    let first = server.first_start(&options, upgrade).await?;
     let router = server.start_endpoints(&options.config, mail)?;
     let self_monitor = server.start_self_monitor(&options.config)?;
     let mut reloader = Reloader::new(options.config_file.clone(), certificates, self_monitor);
@@ -315,7 +315,11 @@ impl Server {
 
     /// Sets up an empty installation; returns what was created. On clusters, whose state may take long to load, that
     /// happens in the background.
-    async fn first_start(&self, options: &ServeOptions) -> Result<Option<BootstrapResult>, Error> {
+    async fn first_start(
+        &self,
+        options: &ServeOptions,
+        upgrade: FormatUpgrade,
+    ) -> Result<Option<BootstrapResult>, Error> {
         let (incidents, clock) = (&self.incidents.state, &self.world.clock);
         local_tokens::create_requested(&self.data_dir, &self.commands, incidents, clock, &self.serving);
         if let StoreKind::Clusters(_) = &self.stores.kind {
@@ -332,24 +336,26 @@ impl Server {
         let state = Arc::clone(&self.incidents.state.borrow());
         startup_secrets::revoke_tokens(&self.data_dir, &self.commands, &state).await;
         local_monitor_host::ensure_service(&self.commands, &state, ids, &self.world.clock).await;
-        let upgrade = FormatUpgrade {
+        let (data_dir, commands) = (Arc::clone(&self.data_dir), self.commands.clone());
+        let (incidents, ids) = (incidents.clone(), Arc::clone(&self.world.ids));
+        // The backup can take long; events are accepted and pages are sent meanwhile.
+        tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
+            upgrade.finish().await;
+            startup_secrets::reseal_user_keys(&data_dir, &commands, &incidents, &*ids).await;
+        }));
+        Ok(first)
+    }
+
+    fn format_upgrade(&self, options: &ServeOptions) -> FormatUpgrade {
+        FormatUpgrade {
             data_dir: Arc::clone(&self.data_dir),
             commands: self.commands.clone(),
             incidents: self.incidents.state.clone(),
             clock: Arc::clone(&self.world.clock),
-            ids: Arc::clone(&self.world.ids),
             backup: Arc::clone(&options.backup),
             problem: self.problem.clone(),
-        };
-        let (files, mut state) = (self.stores.files.clone(), self.incidents.state.clone());
-        tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
-            if state.wait_for(|state| state.format >= PACKED_FORMAT).await.is_ok() {
-                files.iter().for_each(|file| file.start_packing());
-            }
-        }));
-        // A backup takes long; events come in and pages go out meanwhile.
-        tokio::spawn(self.serving.clone().run_until_cancelled_owned(upgrade.run(first.is_some())));
-        Ok(first)
+            has_backup: false,
+        }
     }
 
     fn start_on_clusters(&self, options: &ServeOptions) {
@@ -360,7 +366,6 @@ impl Server {
             commands: self.commands.clone(),
             contexts: options.contexts.clone(),
             url: self.url.clone(),
-            begins_in_newest_format: options.config.store.are_on_postgres(),
             epoch: self.epoch.clone(),
             problem: self.problem.clone(),
         };

@@ -137,7 +137,8 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
     if let Some(leave_for) = leave_for {
         stage = stage.with_peers(leave_for);
     }
-    let (notify_loop, notify) = Loop::load_on_run(stage, world.clone(), of_notify, notify_wakeup, marker);
+    let (mut notify_loop, notify) = Loop::load_on_run(stage, world.clone(), of_notify, notify_wakeup, marker);
+    notify_loop.migrate_after(&incidents);
     let tasks = Tasks { incidents: incidents_loop, notify: notify_loop, sends, updates, loading };
     Ok(Stages { incidents, notify, wakeup: incidents_wakeup, sender, epoch, store_health, transports, tasks })
 }

@@ -125,7 +125,7 @@ def judge(rig: Rig) -> None:
     # A server of its own, with its own context.
     rig.env["XDG_CONFIG_HOME"] = str(rig.home / "twilio-context")
     rig.start("pd serve --config twilio.toml --data twilio-data")
-    until(lambda: rig.sh("pd store upgrade; pd apply --yes --file team.toml"))
+    until(lambda: rig.sh("pd apply --yes --file team.toml"))
     rig.sh('pd trigger "$TITLE"', TITLE=TITLE)
     (calls, call), (messages, message) = sorted((sent.get(timeout=30) for _ in range(2)), key=lambda it: it[0])
 

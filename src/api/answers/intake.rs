@@ -2,34 +2,35 @@
 //! business.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
 use pd_base::mutants::{self, Mutant};
-use pd_base::mutex::Mutex;
-use pd_base::time::Timestamp;
 use pd_channels::answers::Received;
 use pd_channels::{ContactAddress, check_address};
 use pd_domain::answer::consent::ConsentChange;
-use pd_domain::answer::conversation::Conversations;
-use pd_domain::answer::plan::{Plan, plan};
+use pd_domain::answer::plan::plan;
 use pd_domain::answer::{
-    ANSWERS_FORMAT, Address, Answer, AnswerGrant, AnswerResult, Effect, Refusal, Said, Words, Writer,
-    own_words,
+    Address, Answer, AnswerGrant, AnswerResult, Effect, Refusal, Said, Words, Writer, own_words,
 };
 use pd_domain::channel::Channel;
 use pd_domain::command::{Actor, CommandOutput, CommandResult, Operation};
-use pd_domain::format::CONVERSATIONS;
 use pd_domain::id::UserId;
 use pd_domain::incident::{LogEntryKind, NotifyOutcome};
 use pd_domain::incidents::state::State;
 use pd_domain::notify;
-use pd_domain::notify::limits::REPORT_TIMEOUT;
+use pd_domain::notify::limits::{CLAIM_DEADLINE, PROVIDER_TIMEOUT_MAX, REPORT_TIMEOUT};
 use pd_pipeline::keyring::Keyring;
 use tokio::sync::watch;
 
-use super::sent::{self, MESSAGE_TIMEOUT, SENDING_MAX};
 use crate::deps::{Commands, SubmitError};
 use crate::sha256_hex;
+
+/// How long to wait until the incidents stage knows a message, or its outcome.
+const MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
+/// So long after its claim, a message has reached its provider and has its receipt in the state, or never will.
+pub(super) const SENDING_MAX: Duration =
+    CLAIM_DEADLINE.saturating_add(PROVIDER_TIMEOUT_MAX).saturating_add(MESSAGE_TIMEOUT);
 
 #[derive(Clone)]
 pub struct Intake {
@@ -38,8 +39,6 @@ pub struct Intake {
     pub(super) commands: Arc<dyn Commands>,
     pub(super) keyring: Arc<Keyring>,
     pub(super) clock: SharedClock,
-    /// The answers that this process has decided while the stored format has no place for them.
-    unrecorded: Arc<Mutex<Conversations>>,
 }
 
 /// What came of something that a provider passed on.
@@ -62,7 +61,7 @@ impl Intake {
         keyring: Arc<Keyring>,
         clock: SharedClock,
     ) -> Self {
-        Self { incidents, notify, commands, keyring, clock, unrecorded: Arc::default() }
+        Self { incidents, notify, commands, keyring, clock }
     }
 
     pub(super) fn state(&self) -> Arc<State> {
@@ -142,7 +141,7 @@ impl Intake {
     async fn change_consent(&self, address: Address, change: ConsentChange) -> Result<(), SubmitError> {
         self.wait_for(|state| state.account.is_some()).await?;
         let state = self.state();
-        if state.format < CONVERSATIONS || change.contact_methods(&state, &address).is_empty() {
+        if change.contact_methods(&state, &address).is_empty() {
             return Ok(());
         }
         drop(state);
@@ -172,11 +171,8 @@ impl Intake {
 
     async fn submit(&self, answer: Answer) -> Result<AnswerResult, SubmitError> {
         let state = self.state();
-        if state.format < CONVERSATIONS {
-            return self.submit_operations(&state, &answer).await;
-        }
         // Polling reads answers again and again, and an idle server writes nothing.
-        let known = plan(&state, &state.conversations, &answer, self.clock.now());
+        let known = plan(&state, &answer, self.clock.now());
         drop(state);
         if !known.is_new || (known.operation.is_none() && mutants::is(Mutant::IdleAnswerNotStored)) {
             return Ok(known.result);
@@ -190,33 +186,6 @@ impl Intake {
         Ok(rejected(known.result, &reason))
     }
 
-    /// Until the switch to format 6, processes of the previous release may have to decide the command. So the same rules
-    /// run here, and their operations are submitted.
-    async fn submit_operations(&self, state: &State, answer: &Answer) -> Result<AnswerResult, SubmitError> {
-        let answers = self.unrecorded.lock().answers.clone();
-        let conversations = match answer.from {
-            Writer::Token(_) => Conversations { answers, ..Conversations::default() },
-            Writer::Address { .. } => Conversations { answers, ..sent::conversations(state, Timestamp::MIN) },
-        };
-        let Plan { operation, mut result, is_new } = plan(state, &conversations, answer, self.clock.now());
-        let operations = match operation {
-            Some(Operation::Answer { operations, .. }) if state.format < ANSWERS_FORMAT => operations,
-            operation => Vec::from_iter(operation),
-        };
-        for (n, operation) in operations.into_iter().enumerate() {
-            let (actor, key) =
-                (Actor { user: result.user, token: None }, answer.id.clone().filter(|_| n == 0));
-            if let CommandResult::Rejected(rejection) = self.commands.submit(actor, key, operation).await? {
-                result = rejected(result, &rejection.to_string());
-                break;
-            }
-        }
-        if is_new {
-            self.unrecorded.lock().add_answer(Arc::new(answer.decided(result.clone(), self.clock.now())));
-        }
-        Ok(result)
-    }
-
     /// What the token of the message with this receipt permits. `None`: no report on it is awaited, as on the second part
     /// of a long text message.
     async fn grant_of_receipt(
@@ -227,8 +196,7 @@ impl Intake {
         self.wait_for_messages().await?;
         let now = self.clock.now();
         let find = |state: &State| {
-            let conversations = sent::conversations(state, now.minus(REPORT_TIMEOUT));
-            let recent = conversations.recent(now, REPORT_TIMEOUT);
+            let recent = state.conversations.recent(now, REPORT_TIMEOUT);
             let named = recent.map(|(_, message)| message).filter(|message| {
                 channels.contains(&message.channel)
                     && message.can_be_answered()
@@ -237,12 +205,11 @@ impl Intake {
             let message = named.max_by_key(|message| message.at)?;
             Some(AnswerGrant::new(state, message.contact_method, message.asks().to_vec(), message.at))
         };
-        // A report can overtake the outcome that has its receipt. Earlier formats do not show what is being sent.
+        // A report can overtake the outcome that has its receipt.
         let may_be_sending = |state: &State| {
-            state.format < CONVERSATIONS
-                || state.conversations.recent(now, SENDING_MAX).any(|(_, message)| {
-                    channels.contains(&message.channel) && message.at <= now && message.receipt().is_none()
-                })
+            state.conversations.recent(now, SENDING_MAX).any(|(_, message)| {
+                channels.contains(&message.channel) && message.at <= now && message.receipt().is_none()
+            })
         };
         self.wait_for(|state| find(state).is_some() || !may_be_sending(state)).await?;
         Ok(find(&self.state()))
@@ -271,7 +238,7 @@ impl Intake {
     }
 }
 
-/// Earlier formats have the same as the key of the command.
+/// The prefix cannot change: stored replies are deduplicated by this hash.
 fn hashed(id: &str) -> Arc<str> {
     sha256_hex(&format!("answer:0:{id}")).into()
 }

@@ -15,7 +15,6 @@ pub(super) mod page_content;
 mod polling;
 mod reply;
 mod ringing;
-mod sent;
 pub(crate) mod standing;
 
 pub use intake::{Handled, Intake};

@@ -6,7 +6,6 @@ use askama::Template;
 use bytes::Bytes;
 use pd_base::details::{Details, Part};
 use pd_domain::answer::{AnswerGrant, may_answer, may_defer, next_level};
-use pd_domain::format::{CONVERSATIONS, MOVING_IN};
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{Incident, LogEntry, Status};
 use pd_domain::incidents::state::State;
@@ -168,11 +167,8 @@ pub(super) async fn render(
 fn test_page(state: &State, answerer: &Answerer) -> Notice {
     let user = state.users.get(&answerer.user.id);
     let method = user.and_then(|user| user.contact_method(answerer.grant.contact_method));
-    // Earlier formats do not record the answer to a user's test.
-    let is_open = |health: &ContactHealth| {
-        health.unverified
-            || (state.format >= CONVERSATIONS && !health.has_answered_test(answerer.grant.sent_at))
-    };
+    let is_open =
+        |health: &ContactHealth| health.unverified || !health.has_answered_test(answerer.grant.sent_at);
     if method.is_some_and(|method| is_open(&method.health))
         || state.unanswered_test(answerer.user.id).is_some()
     {
@@ -234,9 +230,7 @@ fn buttons(view: &View<'_>, state: &State, answerer: &Answerer, incident: &Incid
     if !may_answer(&answerer.user, incident) {
         return Buttons::default();
     }
-    let rate = state.format >= MOVING_IN
-        && incident.status != Status::Triggered
-        && !incident.ratings().contains_key(&answerer.user.id);
+    let rate = incident.status != Status::Triggered && !incident.ratings().contains_key(&answerer.user.id);
     if !incident.is_open() {
         return Buttons { note: true, rate, ..Buttons::default() };
     }

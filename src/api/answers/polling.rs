@@ -13,12 +13,10 @@ use pd_domain::answer::conversation::{Delivery, SentMessage};
 use pd_domain::answer::poll::PollChange;
 use pd_domain::answer::{AnswerGrant, AnswerResult, Reply};
 use pd_domain::command::{Actor, Operation};
-use pd_domain::format::CONVERSATIONS;
 use pd_domain::notify::limits::REPORT_TIMEOUT;
 use uuid::Uuid;
 
 use super::intake::{Handled, Intake};
-use super::sent;
 
 /// How often a process checks whether the owner still runs; up to as long again at random.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -83,7 +81,7 @@ impl Polling {
             }
             let Some(next) = poll.position.map(Arc::<str>::from) else { continue };
             let is_news = !poll.received.is_empty() && self.stored_position(name).as_ref() != Some(&next);
-            if let Some(name) = name.filter(|_| is_news && self.intake.state().format >= CONVERSATIONS) {
+            if let Some(name) = name.filter(|_| is_news) {
                 self.change(name, PollChange::Advance(Arc::clone(&next))).await;
             }
             position = Some(next);
@@ -92,7 +90,7 @@ impl Polling {
 
     /// `None`: this process asks in any case.
     fn ownership(&self, name: Option<&'static str>) -> Option<(&'static str, &Peers)> {
-        name.zip(self.peers.as_ref()).filter(|_| self.intake.state().format >= CONVERSATIONS)
+        name.zip(self.peers.as_ref())
     }
 
     fn owner(&self, name: &str) -> Option<Uuid> {
@@ -142,7 +140,7 @@ impl Polling {
             Some(AwaitedMessage { channel, receipt: Arc::clone(receipt), token, sent_at })
         };
         let time = if mutants::is(Mutant::ReportsNotAwaited) { 10 * LOOK_EVERY } else { REPORT_TIMEOUT };
-        sent::conversations(&state, now.minus(time)).recent(now, time).filter_map(awaited).collect()
+        state.conversations.recent(now, time).filter_map(awaited).collect()
     }
 
     /// Returns false if one could not be stored that the provider returns again.

@@ -19,7 +19,7 @@ use pd_domain::incident::{Agent, Incident, LogEntry, LogEntryKind, Status};
 use pd_domain::incidents::state::State;
 use pd_domain::notify::limits::CLOCK_SKEW_MAX;
 
-use super::sent::{self, SENDING_MAX};
+use super::intake::SENDING_MAX;
 use crate::deps::Deps;
 
 /// Changes of the state within this time are looked at together.
@@ -84,7 +84,7 @@ pub async fn follow(deps: &Deps, provider: &dyn Rings) {
 
 /// Of the messages that the channel has, or may have, accepted within this time.
 fn ringing(state: &State, channel: Channel, now: Timestamp, time: Duration) -> Ringing {
-    let conversations = sent::conversations(state, now.minus(time));
+    let conversations = &state.conversations;
     let (mut ringing, mut needed_tags) = (Ringing::default(), BTreeSet::new());
     for (user, message) in conversations.recent(now, time).filter(|(_, it)| it.channel == channel) {
         match (&message.delivery, is_needed(state, user, message)) {

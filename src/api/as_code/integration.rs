@@ -7,7 +7,6 @@ use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
 use pd_base::kind::EVENTS_V2;
 use pd_domain::desired::DesiredIntegration;
-use pd_domain::format;
 use pd_domain::incidents::state::State;
 use pd_domain::privacy::placeholder_id;
 use pd_domain::service::{Integration, IntegrationSetup};
@@ -75,13 +74,8 @@ pub(crate) fn checked_setup(
     }
     settings.as_ref().map(Translator::new).transpose()?;
     let secret = secret.map(|plain| keyring.seal_signing_secret(plain, ids)).transpose();
-    let setup = IntegrationSetup {
+    Ok(IntegrationSetup {
         settings: settings.map(Arc::new),
         secret: secret.map_err(|error| format!("secret: {error}"))?,
-    };
-    // An older process that decided the command would drop them silently.
-    match setup.format().and_then(|needed| format::refusal(state.format, needed)) {
-        Some(reason) => Err(format!("settings: {reason}")),
-        None => Ok(setup),
-    }
+    })
 }

@@ -220,10 +220,6 @@ impl Reader<'_> {
         method: &file::ContactMethod,
     ) -> Option<NewContactMethod> {
         let channel = self.field(path, "type", Some(method.kind.trim()), Channel::named)?;
-        if let Some(reason) = channel.refusal(self.cx.state.format) {
-            self.report(&format!("{path}.type"), &reason);
-            return None;
-        }
         let typed = self.plain_address(path, known, &method.address)?;
         let (read, present) = match self.existing_method(known, channel, &typed, method.country_code) {
             Some((read, present)) => (read, Some(present)),

@@ -8,7 +8,6 @@ use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, StatusCode, header};
 use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
-use pd_domain::format;
 use pd_domain::id::{FeedId, UserId};
 use pd_domain::schedule::changes::NewFeed;
 use pd_domain::schedule::{Feed, FeedScope, Span};
@@ -75,7 +74,7 @@ async fn create(mut cx: RequestContext, Body(One(new)): Body<One<FeedCreate>>) -
     let of = match kind.strip_suffix("_reference").unwrap_or(kind) {
         "user" => FeedScope::User(id_of("feed.of", &new.of)?),
         "schedule" => FeedScope::Schedule(id_of("feed.of", &new.of)?),
-        "team" => cx.require_format(format::APP).and(id_of("feed.of", &new.of).map(FeedScope::Board))?,
+        "team" => FeedScope::Board(id_of("feed.of", &new.of)?),
         _ => {
             return Err(Error::invalid(format!(
                 "feed.of.type: `{kind}` is not one of user_reference, schedule_reference, team_reference"

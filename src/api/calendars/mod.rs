@@ -13,7 +13,6 @@ use axum::extract::Path;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::{CommandOutput, Operation};
-use pd_domain::format::DAILY_LIFE;
 use pd_domain::id::{CalendarId, UserId};
 use pd_domain::schedule::changes::CalendarChange;
 use pd_domain::schedule::{Calendar, Span};
@@ -175,7 +174,6 @@ async fn change(
             return Err(Error::invalid("calendar: give `url` without `absences` and `ical`"));
         }
         Some(url) => {
-            cx.require_format(DAILY_LIFE)?;
             let text = by_url::download(cx.deps(), url).await;
             (
                 Some(text.map_err(|why| Error::invalid(format!("calendar.url: cannot read it: {why}")))?),

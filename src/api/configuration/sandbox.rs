@@ -7,7 +7,6 @@ use pd_base::time::Timestamp;
 use pd_domain::command::{Actor, Bootstrap, Command, NewUser, Operation};
 use pd_domain::directions::Directions;
 use pd_domain::event::Event;
-use pd_domain::format;
 use pd_domain::id::{IdKey, UserId};
 use pd_domain::incident::{Agent, Incident};
 use pd_domain::incidents::decide::{decide, dry_run_configuration, dry_run_event};
@@ -42,8 +41,7 @@ impl Sandbox {
         let id = SystemIds.uuid(now);
         let command =
             Command { id, actor: Actor::SERVER, accepted_at: now, idempotency_key: None, operation };
-        let empty = State { format: format::NEWEST, ..State::default() };
-        let state = decide(&empty, &[Input::Command(Box::new(command))], now).state;
+        let state = decide(&State::default(), &[Input::Command(Box::new(command))], now).state;
         let priorities =
             (0..).zip(PRIORITIES).map(|(n, (name, ..))| (name.to_owned(), ID_KEY.priority(n))).collect();
         let cx =

@@ -5,7 +5,6 @@ use pd_base::ids::Ids;
 use pd_base::time::Timestamp;
 use pd_domain::access::Access::{self, Administer, Observe};
 use pd_domain::command::{NewToken, Operation};
-use pd_domain::format::MOVING_IN;
 use pd_domain::id::TokenId;
 use pd_domain::token::{Scope, Token};
 use pd_domain::user::Role;
@@ -82,7 +81,7 @@ async fn create(mut cx: RequestContext, Body(One(new)): Body<One<TokenCreate>>) 
         scope: match new.scope {
             None | Some(wire::Scope::Full) => Scope::Full,
             Some(wire::Scope::Read) => Scope::Read,
-            Some(wire::Scope::Agent) => cx.require_format(MOVING_IN).map(|()| Scope::Agent)?,
+            Some(wire::Scope::Agent) => Scope::Agent,
         },
         role: Some(role.unwrap_or(Role::Owner)),
         label: new.label.unwrap_or_else(|| "API token".to_owned()).into(),

@@ -13,7 +13,6 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::Administer;
 use pd_domain::command::Operation;
-use pd_domain::format;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::Status;
 use pd_domain::privacy::Viewer;
@@ -127,8 +126,6 @@ pub(crate) fn routes() -> Routes {
 
 /// Revokes all existing links to incidents' pages.
 async fn revoke_links(mut cx: RequestContext) -> Reply {
-    // A process of the previous release could not read the command.
-    format::refusal(cx.state.format, 3).map_or(Ok(()), |reason| Err(Error::conflict(reason)))?;
     cx.submit(Operation::RevokeLinks, None).await?;
     reply::no_content()
 }

@@ -63,7 +63,6 @@ pub(crate) fn new_method(
     new: ContactMethodUpdate,
 ) -> Result<Box<NewContactMethod>, Error> {
     let channel = channel(new.kind.as_deref())?;
-    channel.refusal(cx.state.format).map_or(Ok(()), |reason| Err(Error::conflict(reason)))?;
     let reached = address(channel, new.address.as_deref(), new.country_code)?;
     let secret = new.secret.flatten().map(|secret| cx.seal(user, &secret)).transpose()?;
     Ok(Box::new(NewContactMethod {

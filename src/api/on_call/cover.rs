@@ -5,7 +5,6 @@ use pd_base::zone::Zone;
 use pd_domain::access::Access::{Configure, Observe, Respond};
 use pd_domain::command::{CommandOutput, Operation};
 use pd_domain::cover::{CoverRequest, CoverStatus, Offer};
-use pd_domain::format::DAILY_LIFE;
 use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::schedule::{Schedule, Span};
 use pd_wire::rest::analysis::Period;
@@ -40,7 +39,6 @@ async fn list(cx: RequestContext) -> Reply {
 
 /// With `dry_run`, the answer is the request that would be made.
 async fn ask(mut cx: RequestContext, Body(One(new)): Body<One<CoverCreate>>) -> Reply {
-    cx.require_format(DAILY_LIFE)?;
     let schedule: ScheduleId = id_of("cover_request.schedule", &new.schedule)?;
     let schedule = cx.object::<Schedule>(schedule.as_str())?;
     let user = new.user.map(|user| id_of("cover_request.user", &user)).transpose()?.or(cx.actor()?.user);

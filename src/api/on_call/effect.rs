@@ -2,7 +2,6 @@
 
 use pd_base::zone::Zone;
 use pd_domain::command::{Command, Operation};
-use pd_domain::format::DAILY_LIFE;
 use pd_domain::incidents::decide::dry_run_command;
 use pd_domain::incidents::moved_shifts::{long_stretches, moved_shifts};
 use pd_domain::incidents::state::State;
@@ -15,7 +14,6 @@ use crate::rest::error::Error;
 impl RequestContext {
     /// Submits the command, unless the query has `dry_run`. Also returns the state that it leads to.
     pub(crate) async fn change_shifts(&mut self, operation: Operation) -> Result<(Effect, State), Error> {
-        self.require_format(DAILY_LIFE)?;
         let (mut effect, after) = self.try_out(operation.clone())?;
         if !self.query.flag("dry_run")? {
             self.submit(operation, None).await?;

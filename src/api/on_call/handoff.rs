@@ -5,7 +5,6 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::{Observe, Respond};
 use pd_domain::command::Operation;
-use pd_domain::format::DAILY_LIFE;
 use pd_domain::handoff::{open_incidents, standing};
 use pd_domain::schedule::Schedule;
 use pd_wire::rest::envelope::One;
@@ -49,7 +48,6 @@ async fn leave_note(
     Path(id): Path<String>,
     Body(One(note)): Body<One<HandoffNote>>,
 ) -> Reply {
-    cx.require_format(DAILY_LIFE)?;
     let schedule = cx.object::<Schedule>(&id)?.id;
     cx.submit(Operation::LeaveHandoffNote { schedule, text: note.text.into() }, Some(&id)).await?;
     get(cx, Path(id)).await

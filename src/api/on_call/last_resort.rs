@@ -3,7 +3,6 @@
 use pd_domain::access::Access::{Administer, Observe};
 use pd_domain::channel::Channel;
 use pd_domain::command::Operation;
-use pd_domain::format::PRODUCTION;
 use pd_wire::rest::analysis::Finding;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::user::{LastResort, LastResortUpdate};
@@ -27,7 +26,6 @@ async fn show(cx: RequestContext) -> Reply {
 }
 
 async fn choose(mut cx: RequestContext, Body(One(update)): Body<One<LastResortUpdate>>) -> Reply {
-    cx.require_format(PRODUCTION)?;
     let user = id_of("last_resort.user", &update.user)?;
     cx.submit(Operation::ChooseLastResort { user }, None).await?;
     show(cx).await

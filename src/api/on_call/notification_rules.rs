@@ -7,7 +7,7 @@ use axum::extract::Path;
 use pd_domain::access::Access::{Administer, Observe};
 use pd_domain::command::{NotificationRuleFields, Operation};
 use pd_domain::id::{NotificationRuleId, UserId};
-use pd_domain::user::{NOTICES_FORMAT, NotificationRule, Occasion, Urgency, User};
+use pd_domain::user::{NotificationRule, Occasion, Urgency, User};
 use pd_wire::rest::envelope::{Named, One};
 use pd_wire::rest::notification_rule as wire;
 use pd_wire::rest::notification_rule::{HandoffType, NewStatus};
@@ -158,9 +158,6 @@ async fn create<T: RuleList>(
 ) -> Reply {
     let user = cx.object::<User>(&id)?.id;
     let rule = fields::<T>(new, None)?;
-    if rule.on != Occasion::Page {
-        cx.require_format(NOTICES_FORMAT)?;
-    }
     let made = cx
         .submit_new(Operation::CreateNotificationRule { user, rule }, Some(&id), "notification rule")
         .await?;

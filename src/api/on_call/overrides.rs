@@ -8,7 +8,6 @@ use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::{Configure, Observe, Respond};
 use pd_domain::command::Operation;
-use pd_domain::format::{DAILY_LIFE, MOVING_IN};
 use pd_domain::id::{OverrideId, UserId};
 use pd_domain::schedule::changes::NewOverride;
 use pd_domain::schedule::{Schedule, Span, clip};
@@ -114,7 +113,7 @@ async fn create_one(
 ) -> Result<wire::Override, Error> {
     let zone = Zone::named_or_utc(&schedule.time_zone);
     let new = parse(&zone, path, new)?;
-    let ask = if cx.query.flag("imported")? && cx.access() >= Configure && cx.state.format >= DAILY_LIFE {
+    let ask = if cx.query.flag("imported")? && cx.access() >= Configure {
         Operation::ImportOverride { schedule: schedule.id, new }
     } else {
         Operation::CreateOverride { schedule: schedule.id, new }
@@ -152,7 +151,6 @@ fn parse(zone: &Zone, path: &str, new: &OverrideCreate) -> Result<NewOverride, E
 
 /// Creates all overrides, or none.
 async fn swap(mut cx: RequestContext, Path(id): Path<String>, Body(new): Body<OverridesCreate>) -> Reply {
-    cx.require_format(MOVING_IN)?;
     let schedule = cx.object::<Schedule>(&id)?;
     let Some(all) = new.many.filter(|all| (2..=OVERRIDES_MAX).contains(&all.len())) else {
         return Err(Error::invalid(format!("overrides: expected 2 to {OVERRIDES_MAX}")));
@@ -161,9 +159,7 @@ async fn swap(mut cx: RequestContext, Path(id): Path<String>, Body(new): Body<Ov
     let all = all.iter().enumerate().map(|(index, new)| parse(&zone, &format!("overrides[{index}]"), new));
     let operation = match all.collect::<Result<Vec<_>, _>>()?.try_into() {
         Ok(overrides) => Operation::SwapShifts { schedule, overrides },
-        Err(overrides) => {
-            cx.require_format(DAILY_LIFE).map(|()| Operation::SwapTurns { schedule, overrides })?
-        }
+        Err(overrides) => Operation::SwapTurns { schedule, overrides },
     };
     cx.submit(operation, None).await?;
     reply::no_content()

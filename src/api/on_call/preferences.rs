@@ -3,7 +3,6 @@
 use axum::extract::Path;
 use pd_domain::access::Access::{Administer, Observe};
 use pd_domain::command::Operation;
-use pd_domain::format::DAILY_LIFE;
 use pd_domain::id::ObjectId;
 use pd_domain::subscription::{Scope, Subscription, Topic};
 use pd_domain::user::{Preferences, User};
@@ -48,7 +47,6 @@ async fn replace(
     Path(id): Path<String>,
     Body(One(new)): Body<One<wire::Preferences>>,
 ) -> Reply {
-    cx.require_format(DAILY_LIFE)?;
     let subscriptions = new.subscriptions.iter().map(subscription).collect::<Result<_, _>>()?;
     let preferences = Preferences { mutes_shift_notices: new.mute_shift_notices, subscriptions };
     cx.submit(Operation::SetPreferences { user: cx.object::<User>(&id)?.id, preferences }, Some(&id)).await?;

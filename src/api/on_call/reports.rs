@@ -13,7 +13,6 @@ use pd_domain::access::Access::{Observe, Respond};
 use pd_domain::analysis::report::{Night, Noise, People, Services, pages, percentile};
 use pd_domain::audit::AuditAction;
 use pd_domain::command::Operation;
-use pd_domain::format::MOVING_IN;
 use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::schedule::{Span, clip};
 use pd_wire::rest::envelope::One;
@@ -44,7 +43,6 @@ pub(crate) fn routes() -> Routes {
 }
 
 async fn rate(mut cx: RequestContext, Path(id): Path<String>, Body(One(rating)): Body<One<Rating>>) -> Reply {
-    cx.require_format(MOVING_IN)?;
     let incident = cx.find_changeable(&id).await?.number;
     cx.submit(Operation::RateIncident { incident, worth_it: rating.worth_it }, Some(&incident.to_string()))
         .await?;

@@ -8,7 +8,6 @@ use pd_base::time::{Timestamp, parse_local};
 use pd_base::zone::Zone;
 use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
-use pd_domain::format::{DAILY_LIFE, MOVING_IN};
 use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::incidents::decide::preview_schedule as try_out;
 use pd_domain::schedule::changes::{LayerFields, ScheduleChange};
@@ -68,12 +67,6 @@ impl Editable for Schedule {
 
     fn edit(cx: &RequestContext, old: Option<&Self>, body: ScheduleUpdate) -> Result<Operation, Error> {
         let change = Box::new(change(old, body)?);
-        if change.layers.iter().flatten().any(|layer| layer.working_days == Some(true)) {
-            cx.require_format(MOVING_IN)?;
-        }
-        if change.layers.iter().flatten().any(|layer| matches!(layer.time_zone, Some(Some(_)))) {
-            cx.require_format(DAILY_LIFE)?;
-        }
         Ok(match old {
             Some(old) => Operation::UpdateSchedule { id: old.id, change },
             None => Operation::CreateSchedule(change),

@@ -10,7 +10,6 @@ use pd_domain::id::ObjectId;
 use pd_domain::privacy::placeholder_id;
 use pd_domain::subscriber::Subscriber as _;
 use pd_domain::team_channel::TeamChannel;
-use pd_domain::user::NOTICES_FORMAT;
 use pd_pipeline::keyring::endpoint::EndpointChange;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;
@@ -66,7 +65,6 @@ impl Editable for TeamChannel {
     type Body = TeamChannelUpdate;
 
     fn edit(cx: &RequestContext, old: Option<&Self>, body: TeamChannelUpdate) -> Result<Operation, Error> {
-        cx.require_format(NOTICES_FORMAT)?;
         let invalid = |field: &str, why: String| Error::invalid(format!("team_channel.{field}: {why}"));
         let channel = body.channel.as_deref().or(old.map(|old| old.channel.name())).unwrap_or_default();
         let channel = Self::channel_named(channel).map_err(|why| invalid("channel", why))?;

@@ -12,7 +12,7 @@ use pd_domain::incidents::table::Object as _;
 use pd_domain::policy::EscalationPolicy;
 use pd_domain::schedule::Schedule;
 use pd_domain::team::{Member, Team, TeamChange, TeamRole};
-use pd_domain::user::{NOTICES_FORMAT, User};
+use pd_domain::user::User;
 use pd_wire::rest::team as wire;
 use pd_wire::rest::team::{Membership, TeamUpdate};
 
@@ -93,9 +93,6 @@ impl Editable for Team {
     type Body = TeamUpdate;
 
     fn edit(cx: &RequestContext, old: Option<&Self>, body: TeamUpdate) -> Result<Operation, Error> {
-        if body.test_before_shift_in_minutes.flatten().is_some() {
-            cx.require_format(NOTICES_FORMAT)?;
-        }
         let change = Box::new(TeamChange {
             test_before_shift: body.test_before_shift_in_minutes.map(|it| it.map(minutes)),
             name: body.name.map(Into::into),

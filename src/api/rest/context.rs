@@ -7,7 +7,6 @@ use http::request;
 use pd_base::address;
 use pd_domain::access::Access;
 use pd_domain::command::{Actor, CommandOutput, CommandResult, Operation};
-use pd_domain::format;
 use pd_domain::id::{IdKey, ObjectId, UserId};
 use pd_domain::incident::ClosedIncident;
 use pd_domain::incidents::state::State;
@@ -96,11 +95,6 @@ impl RequestContext {
 
     pub(crate) fn contact_limits(&self) -> &contact_checks::Limits {
         &self.api.contact_limits
-    }
-
-    /// Refuses a request before it is stored, because processes of older releases read doors, too.
-    pub(crate) fn require_format(&self, needed: u16) -> Result<(), Error> {
-        format::refusal(self.state.format, needed).map_or(Ok(()), |reason| Err(Error::invalid(reason)))
     }
 
     pub(crate) fn deps(&self) -> &Deps {

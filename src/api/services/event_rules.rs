@@ -8,7 +8,6 @@ use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::Operation;
 use pd_domain::event::Severity;
 use pd_domain::expression::{Condition, Template};
-use pd_domain::format::MOVING_IN;
 use pd_domain::id::PriorityId;
 use pd_domain::rule::{Actions, Rule, RuleRef, RuleScope};
 use pd_domain::service::Service;
@@ -110,9 +109,6 @@ fn show_actions(actions: &Actions) -> RuleActions {
 }
 
 pub(crate) fn rule_of(cx: &RequestContext, index: usize, rule: EventRule) -> Result<Rule, Error> {
-    if rule.shadow {
-        cx.require_format(MOVING_IN)?;
-    }
     let path = format!("event_rules[{index}].actions");
     Ok(Rule {
         name: rule.name.trim().into(),

@@ -2,7 +2,6 @@
 
 use pd_base::kind::Kind;
 use pd_domain::command::Operation;
-use pd_domain::format::MOVING_IN;
 use pd_domain::forward::Forward;
 use pd_domain::forward::queue::BACKLOG_AGE_MAX;
 use pd_domain::id::ObjectId;
@@ -63,7 +62,6 @@ impl Editable for Forward {
     type Body = ForwardSettings;
 
     fn edit(cx: &RequestContext, old: Option<&Self>, body: ForwardSettings) -> Result<Operation, Error> {
-        cx.require_format(MOVING_IN)?;
         let service = cx.state.services.with_name(&body.service).next();
         let service = service
             .ok_or_else(|| {

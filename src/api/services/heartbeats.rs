@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use pd_domain::command::Operation;
-use pd_domain::format::MOVING_IN;
 use pd_domain::heartbeat::{Health, Heartbeat, HeartbeatChange, LastPing, NewHeartbeat, PingKind};
 use pd_domain::id::{HeartbeatId, ServiceId};
 use pd_domain::service::RoutingKey;
@@ -71,9 +70,6 @@ impl Editable for Heartbeat {
             body.time_zone.as_deref().or(known.map(|it| &*it.time_zone)),
         )
         .map_err(Error::invalid)?;
-        if cron.is_some() {
-            cx.require_format(MOVING_IN)?;
-        }
         let fields = HeartbeatChange {
             cron,
             name: body.name.map(|name| name.trim().into()),

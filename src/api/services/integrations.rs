@@ -9,7 +9,6 @@ use pd_base::integration::settings::Settings;
 use pd_base::kind::EVENTS_V2;
 use pd_domain::access::Access::{Configure, Observe};
 use pd_domain::command::{NewIntegration, Operation};
-use pd_domain::format;
 use pd_domain::id::IntegrationId;
 use pd_domain::service::{Integration, IntegrationSetup, RoutingKey, Service};
 use pd_senders::instructions::instructions;
@@ -62,13 +61,8 @@ async fn create(
     Body(One(mut new)): Body<One<IntegrationUpdate>>,
 ) -> Reply {
     let (service, kind) = (cx.object::<Service>(&id)?, kind(new.kind)?);
-    match IntegrationKind::of_type(&kind) {
-        IntegrationKind::Email => {
-            _ = new.settings.integration_email.get_or_insert_with(|| new_address(&cx, &service))
-        }
-        // Older processes would not share its dedup keys.
-        IntegrationKind::Opsgenie => cx.require_format(format::SENDERS)?,
-        _ => {}
+    if IntegrationKind::of_type(&kind) == IntegrationKind::Email {
+        new.settings.integration_email.get_or_insert_with(|| new_address(&cx, &service));
     }
     let key = new.key.map(|key| key.trim().replace('-', "").parse::<RoutingKey>()).transpose();
     let key = key.map_err(|_| {
@@ -110,7 +104,6 @@ async fn replace_key(
     Path((id, integration_id)): Path<(String, String)>,
     Body(One(wanted)): Body<One<KeyReplacement>>,
 ) -> Reply {
-    cx.require_format(format::PRODUCTION)?;
     let (service, integration) = find(&cx, &id, &integration_id)?;
     let operation = Operation::ReplaceRoutingKey {
         service: service.id,

@@ -69,11 +69,6 @@ impl Api {
     }
 
     fn command_permit(&self) -> Result<OwnedSemaphorePermit, Refusal> {
-        if let Some(reason) =
-            pd_domain::format::refusal(self.deps.incidents.borrow().format, pd_domain::format::DAILY_LIFE)
-        {
-            return Err(Refusal::Unavailable(reason));
-        }
         Arc::clone(&self.sign_in_limits.commands).try_acquire_owned().map_err(|_| Refusal::TooMany)
     }
 

@@ -6,7 +6,6 @@ use axum::extract::Path;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::{self, Administer, Observe};
 use pd_domain::command::Operation;
-use pd_domain::format::DAILY_LIFE;
 use pd_domain::sign_in::{CodeKind, Proof, Way};
 use pd_domain::token::{SessionKind, Token};
 use pd_domain::user::{Channel, User};
@@ -90,7 +89,6 @@ async fn invite(cx: RequestContext, Path(id): Path<String>) -> Reply {
 }
 
 async fn issue(mut cx: RequestContext, user: &User, kind: CodeKind) -> Reply {
-    cx.require_format(DAILY_LIFE)?;
     let nonce = cx.deps().ids.random();
     // Not with the request's idempotency key: a repetition gets a code of its own.
     cx.submit_part(Operation::IssueCode { user: user.id, nonce, kind }).await?;

@@ -24,12 +24,11 @@ pub struct Settings {
     pub email_parsers: Option<Vec<Parser>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email_parsing_fallback: Option<Fallback>,
-    /// An addition of `pd`, from format 6 on.
+    /// An addition of `pd`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub email_accepts: Option<Vec<AutomaticMail>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub templates: Option<Templates>,
-    /// From format 6 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub responders: Option<NamedResponders>,
 }

@@ -1,4 +1,4 @@
-//! Whoever texts STOP makes the provider refuse all further texts to that telephone. From format 6 on.
+//! Whoever texts STOP makes the provider refuse all further texts to that telephone.
 //!
 //! Pages are tried there all the same: the provider refuses them at once, and `pd` may have missed a START.
 

@@ -1,6 +1,5 @@
-//! What was sent to each user lately, and which of their answers were decided. From format 6 on.
+//! What was sent to each user lately, and which of their answers were decided.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +10,6 @@ use serde::{Deserialize, Serialize};
 use super::{ANSWER_LIFETIME, AnswerResult};
 use crate::channel::Channel;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
-use crate::incident::{LogEntryKind, NotifyOutcome};
-use crate::incidents::state::State;
 use crate::notify::NotificationId;
 
 /// Maximum number of messages, and of answers, that are kept of one user.
@@ -160,7 +157,7 @@ impl Conversations {
         expire(messages, |it| it.at);
     }
 
-    pub fn add_answer(&mut self, answer: Arc<DecidedAnswer>) {
+    pub(crate) fn add_answer(&mut self, answer: Arc<DecidedAnswer>) {
         let answers = self.answers.entry(answer.result.user).or_default();
         answers.push_back(answer);
         expire(answers, |it| it.at);
@@ -176,37 +173,6 @@ impl Conversations {
     pub(crate) fn remove_user(&mut self, user: UserId) {
         self.messages.remove(&user);
         self.answers.remove(&Some(user));
-    }
-
-    /// The messages as far as timelines show them: all that earlier formats know.
-    pub fn from_timelines(state: &State) -> Self {
-        let mut found: BTreeMap<_, Vec<IncidentNumber>> = BTreeMap::new();
-        for incident in state.incidents.values() {
-            for entry in incident.timeline.iter() {
-                let LogEntryKind::Notified { user, channel, contact_method, outcome } = &entry.what else {
-                    continue;
-                };
-                let receipt = match outcome {
-                    NotifyOutcome::Sent { receipt } => Some(receipt),
-                    NotifyOutcome::Unknown { .. } => None,
-                    NotifyOutcome::Failed { .. } | NotifyOutcome::Undelivered { .. } => continue,
-                };
-                if channel.has_conversations() && state.users.contains_key(user) {
-                    // The incidents of one message have the same time and receipt.
-                    let message = (entry.at, *user, *channel, *contact_method, receipt);
-                    found.entry(message).or_default().push(incident.number);
-                }
-            }
-        }
-        let mut conversations = Self::default();
-        for ((at, user, channel, contact_method, receipt), mut asks) in found {
-            asks.dedup();
-            let about = About::Incidents { asks, informs: Vec::new() };
-            let delivery = receipt.cloned().map_or(Delivery::Unconfirmed, Delivery::Accepted);
-            let message = SentMessage { id: None, channel, contact_method, at, about, delivery };
-            conversations.add_message(user, Arc::new(message));
-        }
-        conversations
     }
 }
 

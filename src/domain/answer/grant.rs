@@ -8,7 +8,6 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::Refusal;
-use crate::format::CONVERSATIONS;
 use crate::id::{ContactMethodId, IncidentNumber};
 use crate::incidents::state::State;
 use crate::user::User;
@@ -49,8 +48,7 @@ impl AnswerGrant {
         incidents: Vec<IncidentNumber>,
         sent_at: Timestamp,
     ) -> Self {
-        let epoch = (state.format >= CONVERSATIONS).then(|| state.epoch());
-        Self { contact_method, incidents, sent_at, epoch }
+        Self { contact_method, incidents, sent_at, epoch: Some(state.epoch()) }
     }
 
     /// The user in whose name it acts.

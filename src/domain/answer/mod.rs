@@ -27,9 +27,6 @@ use crate::channel::Channel;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incidents::state::State;
 
-/// The first format in which timelines say how a user answered.
-pub const ANSWERS_FORMAT: u16 = 4;
-
 /// For a snooze without a duration.
 pub const SNOOZE_DEFAULT: Duration = Duration::from_secs(3600);
 

@@ -10,7 +10,6 @@ use pd_base::mutants::{self, Mutant};
 use super::{Choice, Done};
 use crate::access::Access;
 use crate::command::{IncidentChange, Operation, StatusChange};
-use crate::format::MOVING_IN;
 use crate::id::UserId;
 use crate::incident::{Agent, Incident, Status};
 use crate::incidents::state::State;
@@ -55,7 +54,7 @@ pub(super) fn effect(state: &State, user: UserId, choice: &Choice, incident: &In
     match (choice, asked) {
         // Notes are also written about what is over.
         (Choice::Note(_), _) => incident.accepts_notes().then_some(Done::Noted),
-        (Choice::Rate(_), _) => (state.format >= MOVING_IN).then_some(Done::Rated),
+        (Choice::Rate(_), _) => Some(Done::Rated),
         _ if !incident.is_open() => None,
         (Choice::Join, Some(reply)) => (reply != Reply::Joined).then_some(Done::Joined),
         (Choice::Decline, Some(reply)) => (reply != Reply::Declined).then_some(Done::Declined),

@@ -41,7 +41,6 @@ pub struct Plan {
 /// The state, as one answer sees it.
 struct Context<'a> {
     state: &'a State,
-    conversations: &'a Conversations,
     answer: &'a Answer,
     /// Those of the token or the address.
     methods: Vec<(UserId, ContactMethodId)>,
@@ -66,15 +65,15 @@ impl Sent<'_> {
     }
 }
 
-/// `conversations` are those of the state; before format 6, those of its timelines.
-pub fn plan(state: &State, conversations: &Conversations, answer: &Answer, now: Timestamp) -> Plan {
+/// Decides what a reply means, without changing anything.
+pub fn plan(state: &State, answer: &Answer, now: Timestamp) -> Plan {
     let methods = match &answer.from {
         Writer::Token(grant) => grant.owner(state, now).map(|user| vec![(user.id, grant.contact_method)]),
         Writer::Address { address, .. } => {
             Some(address.contact_methods(state)).filter(|found| !found.is_empty()).ok_or(Refusal::Stranger)
         }
     };
-    let context = Context { state, conversations, answer, methods: methods.clone().unwrap_or_default(), now };
+    let context = Context { state, answer, methods: methods.clone().unwrap_or_default(), now };
     if let Some(result) = context.earlier_result() {
         return Plan { operation: None, result, is_new: false };
     }
@@ -96,7 +95,7 @@ impl<'a> Context<'a> {
             Writer::Token(_) | Writer::Address { .. } => None,
         };
         let writers = self.methods.iter().map(|(user, _)| *user).chain(former).map(Some).chain([None]);
-        let mut decided = writers.flat_map(|user| self.conversations.answers_of(user));
+        let mut decided = writers.flat_map(|user| self.state.conversations.answers_of(user));
         if let Some(earlier) = decided.find(|it| it.id.as_ref() == Some(id)) {
             let reply =
                 if earlier.result.reply == Reply::Withheld { Reply::Withheld } else { Reply::Repeated };
@@ -104,7 +103,8 @@ impl<'a> Context<'a> {
         }
         // Earlier formats know answers as commands with this key.
         let is_executed = self.state.idempotency_keys.contains_key(format!("local:{id}").as_str());
-        let later = self.conversations.answers_of(user).filter(|it| it.written_at > self.answer.written_at);
+        let later =
+            self.state.conversations.answers_of(user).filter(|it| it.written_at > self.answer.written_at);
         let may_be_forgotten =
             later.count() >= KEPT_MAX || self.now.since(self.answer.written_at) >= ANSWER_LIFETIME;
         let incidents = match &self.answer.from {
@@ -116,12 +116,12 @@ impl<'a> Context<'a> {
     }
 
     fn reply(&self, user: Option<UserId>, effect: &Effect) -> Reply {
-        let latest = user.and_then(|user| self.conversations.messages_to(user).next_back());
+        let latest = user.and_then(|user| self.state.conversations.messages_to(user).next_back());
         let since = self.now.minus(FRUITLESS_TIME).max(latest.map_or(Timestamp::MIN, |it| it.at));
         let is_fruitless =
             |it: &&Arc<DecidedAnswer>| it.is_text && it.at >= since && !it.result.effect.is_progress();
         let is_free = matches!(self.answer.from, Writer::Token(_)) || effect.is_progress();
-        let fruitless = self.conversations.answers_of(user).filter(is_fruitless).count();
+        let fruitless = self.state.conversations.answers_of(user).filter(is_fruitless).count();
         if is_free || fruitless < FRUITLESS_MAX { Reply::Due } else { Reply::Withheld }
     }
 
@@ -218,8 +218,9 @@ impl<'a> Context<'a> {
     /// What the users of the address may have got before the answer was written, by any channel; the latest first.
     fn sent_before(&self) -> Vec<Sent<'a>> {
         let users: BTreeSet<_> = self.methods.iter().map(|(user, _)| *user).collect();
-        let of_user =
-            |user| self.conversations.messages_to(user).rev().map(move |message| Sent { user, message });
+        let of_user = |user| {
+            self.state.conversations.messages_to(user).rev().map(move |message| Sent { user, message })
+        };
         let mut sent: Vec<_> = users.into_iter().flat_map(of_user).collect();
         // Providers give times to the second.
         sent.retain(|it| it.message.at.whole_second() <= self.answer.written_at);

@@ -1,4 +1,4 @@
-//! Which process asks a provider for answers, and how far they were read. From format 6 on.
+//! Which process asks a provider for answers, and how far they were read.
 //!
 //! One owner spares the provider, and Telegram allows no more. Nothing else depends on it: an answer that two processes
 //! read is decided once.

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 
 use super::errors::Errors;
-use super::format::MOVING_IN;
 use super::id::{ObjectId, ServiceId, TeamId};
 use super::incident::Incident;
 use super::incident_event::EventType;
@@ -61,10 +60,6 @@ impl Object for Forward {
 }
 
 impl ObjectRules for Forward {
-    fn format(&self) -> u16 {
-        MOVING_IN
-    }
-
     fn count_max(&self) -> usize {
         COUNT_MAX
     }

@@ -74,7 +74,7 @@ pub enum Fact {
         format: u16,
         at: Timestamp,
     },
-    /// All earlier links to incident pages were revoked. Needs format 3.
+    /// All earlier links to incident pages were revoked.
     LinksRevoked {
         /// In whole seconds; each revocation is later than the one before.
         at: Timestamp,
@@ -204,14 +204,14 @@ pub enum Fact {
     /// An acknowledge or resolve found no open alert. It is remembered for some minutes, in case its trigger is read
     /// later.
     CloseRemembered(RememberedClose),
-    /// An event with a sender's id was accepted, so that a retry is ignored. Needs format 2.
+    /// An event with a sender's id was accepted, so that a retry is ignored.
     EventTaken {
         /// The sender's id of the event, the same for all attempts.
         sent_as: Uuid,
         at: Timestamp,
     },
 
-    /// A sender reported a change. Needs format 5, like the next three.
+    /// A sender reported a change.
     ChangeRecorded(Arc<ChangeEvent>),
     /// An incident opened soon after a change of its service.
     ChangeRelated {
@@ -398,7 +398,7 @@ pub enum Fact {
         /// May be empty.
         subject: Arc<str>,
         message: Arc<str>,
-        /// Number of further users who get it by a standing subscription. From format 6 on.
+        /// Number of further users who get it by a standing subscription.
         #[serde(default, skip_serializing_if = "is_default")]
         standing: u32,
         at: Timestamp,
@@ -468,7 +468,7 @@ pub enum Fact {
         at: Timestamp,
     },
     /// A message did not arrive, although a provider had accepted it, and the user is still to respond. The notify stage
-    /// uses the next contact method. From format 4 on.
+    /// uses the next contact method.
     DeliveryFailed {
         number: IncidentNumber,
         user: UserId,
@@ -476,7 +476,7 @@ pub enum Fact {
         receipt: Arc<str>,
         at: Timestamp,
     },
-    /// A user answered a message; the facts before it say what that changed. From format 4 on.
+    /// A user answered a message; the facts before it say what that changed.
     AnswerReceived {
         number: IncidentNumber,
         user: UserId,
@@ -484,7 +484,7 @@ pub enum Fact {
         contact_method: ContactMethodId,
         at: Timestamp,
     },
-    /// A message that only informs was sent, failed, or has an unknown outcome. From format 4 on.
+    /// A message that only informs was sent, failed, or has an unknown outcome.
     InformationNoted {
         number: IncidentNumber,
         to: Audience,
@@ -492,7 +492,7 @@ pub enum Fact {
         outcome: NotifyOutcome,
         at: Timestamp,
     },
-    /// A schedule's handoffs were checked, or a test page was answered. From format 4 on.
+    /// A schedule's handoffs were checked, or a test page was answered.
     ShiftsWatched {
         schedule: ScheduleId,
         /// `None`: nobody is told of them any more.
@@ -672,7 +672,7 @@ pub enum Fact {
     TeamDeleted {
         id: TeamId,
     },
-    /// An object of a kind that has no facts of its own was created or changed. Needs format 4.
+    /// An object of a kind that has no facts of its own was created or changed.
     ObjectSaved(Box<StoredObject>),
     /// Such an object was deleted.
     ObjectDeleted {
@@ -685,74 +685,62 @@ pub enum Fact {
     OutageNoticed {
         until: Timestamp,
     },
-    /// From format 5 on.
     IncidentRated {
         number: IncidentNumber,
         user: UserId,
         worth_it: bool,
         at: Timestamp,
     },
-    /// From format 5 on.
     ForwardAdvanced {
         progress: Box<Progress>,
         at: Timestamp,
     },
-    /// An event waits for these forwards. From format 6 on.
+    /// An event waits for these forwards.
     ForwardQueued {
         forwards: Vec<ObjectId>,
         event: Arc<QueuedEvent>,
     },
-    /// From format 6 on.
     MessageNoted(Box<MessageNote>),
-    /// A provider reported that a message did not arrive. From format 6 on.
+    /// A provider reported that a message did not arrive.
     MessageUndelivered {
         user: UserId,
         contact_method: ContactMethodId,
         receipt: Arc<str>,
     },
-    /// The facts before it say what the answer changed, if anything. From format 6 on.
+    /// The facts before it say what the answer changed, if anything.
     AnswerDecided(Arc<DecidedAnswer>),
-    /// From format 6 on.
     PollChanged {
         provider: Arc<str>,
         poll: Poll,
     },
-    /// An event is the latest of its dedup key, by its sender's order. From format 6 on.
+    /// An event is the latest of its dedup key, by its sender's order.
     OrderMarked(Arc<Mark>),
-    /// From format 6 on.
     EventsUnapplied(Vec<Arc<Unapplied>>),
-    /// From format 6 on.
     LastResortChosen {
         user: UserId,
     },
-    /// From format 6 on.
     ActivityRecorded(Box<Activity>),
-    /// A user who leaves was taken off an incident that others have, too. From format 6 on.
+    /// A user who leaves was taken off an incident that others have, too.
     AssigneeRemoved {
         number: IncidentNumber,
         user: UserId,
         at: Timestamp,
     },
-    /// From format 6 on.
     SignInsChanged {
         user: UserId,
         sign_ins: Arc<SignIns>,
     },
-    /// From format 6 on.
     WeekReported {
         user: UserId,
         report: Arc<WeeklyReport>,
     },
-    /// From format 6 on.
     HandoffNoteSet {
         schedule: ScheduleId,
         note: Option<Arc<HandoffNote>>,
     },
-    /// From format 6 on.
     CoverRequestRemoved {
         number: u32,
     },
-    /// From format 6 on.
     CoverRequestSet(Arc<CoverRequest>),
 }
 

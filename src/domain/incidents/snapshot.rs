@@ -104,44 +104,35 @@ pub enum Record {
     Team(Arc<Team>),
     /// An object of a kind that has no record of its own.
     Object(Box<StoredObject>),
-    /// From format 4 on.
     ShiftWatch(ScheduleId, Arc<ShiftWatch>),
     /// A change of the configuration; oldest first.
     Audited(Arc<Change>),
-    /// From format 5 on.
     ChangeEvent(Arc<ChangeEvent>),
-    /// From format 5 on.
     RequestResult(Arc<RequestResult>),
-    /// From format 5 on.
     ForwardQueue(ObjectId, QueueStatus),
-    /// With its number. From format 5 on.
+    /// With its number.
     ForwardEvent(ObjectId, u64, Arc<QueuedEvent>),
-    /// Oldest first. From format 6 on.
+    /// Oldest first.
     Message(UserId, Arc<SentMessage>),
-    /// Oldest first. From format 6 on.
+    /// Oldest first.
     Answer(Arc<DecidedAnswer>),
-    /// The number of the latest note about a message. From format 6 on.
+    /// The number of the latest note about a message.
     MessageNotes(u64),
-    /// With its provider. From format 6 on.
+    /// With its provider.
     Poll(Arc<str>, Poll),
-    /// From format 6 on.
     OrderMark(Arc<Mark>),
-    /// Oldest first. From format 6 on.
+    /// Oldest first.
     Unapplied(Arc<Unapplied>),
-    /// The time that the ledger covers. From format 6 on, like the next three.
+    /// The time that the ledger covers.
     Ledger(Span),
     /// The events of an hour.
     Accepted(Timestamp, u64),
     /// Oldest first.
     Lapse(Lapse),
     TokenUsed(TokenId, Timestamp),
-    /// From format 6 on.
     SignIns(UserId, Arc<SignIns>),
-    /// From format 6 on.
     WeeklyReport(UserId, Arc<WeeklyReport>),
-    /// From format 6 on.
     HandoffNote(ScheduleId, Arc<HandoffNote>),
-    /// From format 6 on.
     CoverRequest(Arc<CoverRequest>),
 }
 

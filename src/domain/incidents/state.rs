@@ -20,6 +20,7 @@ use crate::command::CommandResult;
 use crate::cover::CoverRequest;
 use crate::directions::RequestResult;
 use crate::event::{DedupKey, EventAddress};
+use crate::format;
 use crate::forward::Forward;
 use crate::forward::queue::Queue;
 use crate::handoff::HandoffNote;
@@ -254,6 +255,11 @@ pub struct Quarantined {
 }
 
 impl State {
+    /// Whether this is an existing installation in a format that the rules no longer run in.
+    pub fn needs_migration(&self) -> bool {
+        self.account.is_some() && format::is_legacy(self.format)
+    }
+
     /// How often the installation was restored from a backup.
     pub fn epoch(&self) -> u32 {
         self.account.as_ref().map_or(0, |account| account.epoch)

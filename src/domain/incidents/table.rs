@@ -78,9 +78,6 @@ pub(crate) use object_fields;
 /// The rules of an object whose kind has no facts and operations of its own. Unique keys and references are checked for
 /// all such kinds alike.
 pub(crate) trait ObjectRules: AnyObject {
-    /// The first format that has its kind.
-    fn format(&self) -> u16;
-
     /// Maximum number of objects of its kind.
     fn count_max(&self) -> usize;
 

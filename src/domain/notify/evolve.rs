@@ -7,11 +7,11 @@ use pd_base::time::Timestamp;
 
 use super::limits::{FIRST_PAGE_QUIET, REPORT_TIMEOUT};
 use super::queue::{
-    RANKS_FORMAT, Rank, end_expired, end_windows, insert, message_claimed, message_ended, message_failed,
-    remove,
+    Rank, end_expired, end_windows, insert, message_claimed, message_ended, message_failed, remove,
 };
 use super::state::{AwaitedReport, Notification, Page, Progress, State};
 use super::{Fact, NotificationId};
+use crate::format::legacy::{self, QueueRules};
 use crate::incident::{NotifyOutcome, PageId};
 use crate::incidents::fact::{PageContact, PageStep, UserPaged};
 
@@ -79,9 +79,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::MessageNoted(note) => state.message_notes = note.n,
         Fact::EpochStarted { epoch, .. } => (state.epoch, state.message_notes) = (*epoch, 0),
         Fact::FormatEnabled { format, .. } => {
-            if state.format < RANKS_FORMAT && *format >= RANKS_FORMAT {
-                mark_delivered(state);
-            }
+            legacy::migrate_notify(state, *format);
             state.format = *format;
         }
     }
@@ -97,8 +95,8 @@ fn plan_check(state: &mut State, id: PageId, due: Option<Timestamp>) {
 
 fn page_planned(state: &mut State, paged: &UserPaged) {
     end_awaited_reports(state, paged.at);
-    // In earlier formats, a reminder counts as the first page of its service.
-    let counts = state.format < RANKS_FORMAT || Rank::of(paged.purpose, paged.urgency) == Rank::Urgent;
+    // Without ranks, a reminder counts as the first page of its service.
+    let counts = !QueueRules::of(state).has_ranks || Rank::of(paged.purpose, paged.urgency) == Rank::Urgent;
     let is_first = counts && first_of_source(state, paged);
     let steps = u32::try_from(paged.steps.len()).unwrap_or(u32::MAX);
     let page = Page {
@@ -139,7 +137,7 @@ fn goes_alone(state: &State, paged: &UserPaged, step: &PageStep, is_first: bool)
     if !spec.bundles || step.due > paged.at {
         return false;
     }
-    if state.format < RANKS_FORMAT {
+    if !QueueRules::of(state).has_ranks {
         return is_first;
     }
     let is_free = !spec.rings && !state.is_limited((channel, id), paged.at);
@@ -151,7 +149,7 @@ fn stands_in_for_first(state: &State, id: NotificationId, message: &Notification
     let spec = message.contact.channel.spec();
     let is_free = spec.bundles && !spec.rings && !state.is_limited(message.queue_id(), due);
     let mut others = state.pages.get(&id.page()).into_iter().flat_map(|page| page.open_ids(id.page()));
-    state.format >= RANKS_FORMAT
+    QueueRules::of(state).has_ranks
         && is_free
         && others.any(|id| state.notifications.get(&id).is_some_and(|it| it.alone))
 }
@@ -208,7 +206,7 @@ fn ended(state: &mut State, id: NotificationId, outcome: &NotifyOutcome, at: Tim
         message_failed(state, queue, rank);
     }
     if let NotifyOutcome::Sent { receipt } = outcome
-        && state.format >= RANKS_FORMAT
+        && QueueRules::of(state).awaits_delivery_reports
     {
         await_report(state, id.page(), &message, receipt, at.plus(REPORT_TIMEOUT));
     }
@@ -263,16 +261,6 @@ fn change_awaited(state: &mut State, id: PageId, change: impl FnOnce(&mut Page))
     }
     change(page);
     state.awaited_reports.extend(page.awaiting.iter().map(|report| (report.until, id)));
-}
-
-/// From now on, reports are awaited. None can come for what was accepted before.
-fn mark_delivered(state: &mut State) {
-    let reached: Vec<_> = state.pages.iter().filter(|(_, page)| page.reached).map(|(id, _)| *id).collect();
-    for id in reached {
-        if let Some(page) = state.pages.get_mut(&id) {
-            Arc::make_mut(page).delivered = true;
-        }
-    }
 }
 
 /// Removes an ended notification from its page.

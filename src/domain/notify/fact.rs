@@ -64,7 +64,7 @@ pub enum Fact {
         channel: Channel,
         contact_method: ContactMethodId,
         outcome: NotifyOutcome,
-        /// See [`Purpose::informs`]. From format 4 on.
+        /// See [`Purpose::informs`].
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         informs: bool,
         at: Timestamp,
@@ -94,21 +94,21 @@ pub enum Fact {
         at: Timestamp,
     },
     /// A provider reported that a message of a page did not arrive, which it had accepted. If no other message of the page
-    /// may have arrived, it continues, and is settled again. From format 4 on.
+    /// may have arrived, it continues, and is settled again.
     DeliveryFailed {
         page: PageId,
         /// The provider's id of the message.
         receipt: Arc<str>,
     },
-    /// Unless a page has reached its user by then, it is checked for a provider that keeps it waiting. From format 4 on.
+    /// Unless a page has reached its user by then, it is checked for a provider that keeps it waiting.
     PageCheckPlanned {
         page: PageId,
         /// `None`: no other contact method is left.
         due: Option<Timestamp>,
     },
-    /// The bundling windows of a contact method end early, since the clock was set back. From format 6 on.
+    /// The bundling windows of a contact method end early, since the clock was set back.
     WindowsEnded { channel: Channel, contact: ContactMethodId },
-    /// For the incidents stage, which decides answers. From format 6 on.
+    /// For the incidents stage, which decides answers.
     MessageNoted(Box<MessageNote>),
     /// From now on, entries and snapshots may use this format, which older releases cannot read.
     FormatEnabled {

@@ -13,12 +13,10 @@ use super::limits::{
     BUNDLE_WINDOW, CALL_WINDOW, CLOCK_SKEW_MAX, CONTACT_CLAIMS_MAX, HOUR, LIMITED_URGENT_WINDOW,
 };
 use super::state::{Notification, Progress, State, claim_expires_at};
+use crate::format::legacy::QueueRules;
 use crate::id::ContactMethodId;
 use crate::purpose::Purpose;
 use crate::user::{Channel, Urgency};
-
-/// The first format in which notifications have ranks, messages are counted, and delivery reports are awaited.
-pub(super) const RANKS_FORMAT: u16 = 4;
 
 /// How important a notification is. An urgent one never waits for ordinary ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -63,7 +61,7 @@ pub struct RankQueue {
     pub ready: Option<Timestamp>,
 }
 
-/// The messages to a contact method within an hour. From format 4 on.
+/// The messages to a contact method within an hour.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Hour {
     /// It began with the first message.
@@ -172,7 +170,7 @@ pub(super) fn message_claimed(state: &mut State, ids: &[NotificationId], at: Tim
     if !spec.bundles || ids.iter().all(is_notice) {
         return;
     }
-    let window = if spec.rings && state.format >= RANKS_FORMAT { CALL_WINDOW } else { BUNDLE_WINDOW };
+    let window = if spec.rings { QueueRules::of(state).call_window } else { BUNDLE_WINDOW };
     let hour_end = ids.first().and_then(|name| count_message(state, queue, *name, at));
     for held in held_back(state, rank) {
         match hour_end {
@@ -189,10 +187,10 @@ pub(super) fn message_claimed(state: &mut State, ids: &[NotificationId], at: Tim
     }
 }
 
-/// The ranks that a message holds back: those that are not more urgent. Before format 4 it was all of them.
+/// The ranks that a message holds back: those that are not more urgent.
 fn held_back(state: &State, rank: Rank) -> &'static [Rank] {
     match rank {
-        Rank::Ordinary if state.format >= RANKS_FORMAT => &[Rank::Ordinary],
+        Rank::Ordinary if QueueRules::of(state).has_ranks => &[Rank::Ordinary],
         Rank::Ordinary | Rank::Urgent => &[Rank::Urgent, Rank::Ordinary],
     }
 }
@@ -205,7 +203,7 @@ fn count_message(
     name: NotificationId,
     at: Timestamp,
 ) -> Option<Timestamp> {
-    let max = id.0.spec().hourly_max.filter(|_| state.format >= RANKS_FORMAT)?;
+    let max = id.0.spec().hourly_max.filter(|_| QueueRules::of(state).has_hourly_limits)?;
     let known = state.queues.get(&id).and_then(|queue| queue.hour.clone());
     let mut hour = known.unwrap_or_else(|| Hour { end: at.plus(HOUR), sent: 0, sending: Vec::new() });
     hour.sending.push(name);

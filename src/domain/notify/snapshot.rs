@@ -6,8 +6,9 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::NotificationId;
-use super::queue::{ContactQueueId, Hour, RANKS_FORMAT, Rank, insert, set_hour, start_window};
+use super::queue::{ContactQueueId, Hour, Rank, insert, set_hour, start_window};
 use super::state::{Counts, Notification, Page, State};
+use crate::format::legacy::QueueRules;
 use crate::id::{PageSourceId, RecipientId};
 use crate::incident::PageId;
 
@@ -27,13 +28,13 @@ pub enum Record {
     Message(NotificationId, Arc<Notification>),
     /// A queue in a bundling window that holds back all ranks, and its end. Before format 4.
     Window(ContactQueueId, Timestamp),
-    /// A queue in a bundling window that holds back this rank, and its end. From format 4 on.
+    /// A queue in a bundling window that holds back this rank, and its end.
     RankWindow(ContactQueueId, Rank, Timestamp),
-    /// The messages to a contact method within an hour. From format 4 on.
+    /// The messages to a contact method within an hour.
     Hour(ContactQueueId, Hour),
     /// When a recipient was last paged for a source.
     Paged(PageSourceId, RecipientId, Timestamp),
-    /// The number of the latest note about a message. From format 6 on.
+    /// The number of the latest note about a message.
     MessageNotes(u64),
 }
 
@@ -42,7 +43,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> {
     let totals = Record::Totals { epoch: state.epoch, counts: state.counts };
     let pages = state.pages.iter().map(|(id, page)| Record::Page(*id, Arc::clone(page)));
     let messages = state.notifications.iter().map(|(id, message)| Record::Message(*id, Arc::clone(message)));
-    let ranked = state.format >= RANKS_FORMAT;
+    let ranked = QueueRules::of(state).has_ranks;
     let windows = state.bundle_windows.iter().filter_map(move |(end, queue, rank)| match rank {
         _ if ranked => Some(Record::RankWindow(*queue, *rank, *end)),
         // Both ranks have the same window.

@@ -86,13 +86,13 @@ pub struct Page {
     pub unknown: bool,
     /// Whether the incidents stage was given the result.
     pub settled: bool,
-    /// Accepted messages that the provider may still report as not delivered. From format 4 on.
+    /// Accepted messages that the provider may still report as not delivered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub awaiting: Vec<AwaitedReport>,
-    /// Whether a message was accepted that nobody will report as not delivered. From format 4 on.
+    /// Whether a message was accepted that nobody will report as not delivered.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub delivered: bool,
-    /// When it is checked for a provider that keeps it waiting. From format 4 on.
+    /// When it is checked for a provider that keeps it waiting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check_at: Option<Timestamp>,
 }

@@ -85,7 +85,7 @@ pub struct CalendarChange {
     pub users: Option<Vec<UserId>>,
     /// At most [`ABSENCES_MAX`].
     pub absences: Option<Vec<Span>>,
-    /// Where the absences are from. Absences without it end the reading of an earlier one. From format 6 on.
+    /// Where the absences are from. Absences without it end the reading of an earlier one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<CalendarUrl>,
 }

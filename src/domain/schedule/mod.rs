@@ -130,10 +130,10 @@ pub struct Layer {
     /// When it serves; empty: always.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restrictions: Vec<Restriction>,
-    /// Whether turns count Monday to Friday only; a weekend belongs to the turn of its Friday. From format 5 on.
+    /// Whether turns count Monday to Friday only; a weekend belongs to the turn of its Friday.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub working_days: bool,
-    /// Of its handoffs and restrictions; `None`: the schedule's. From format 6 on.
+    /// Of its handoffs and restrictions; `None`: the schedule's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<Arc<str>>,
 }
@@ -175,7 +175,7 @@ pub struct LevelOnCall {
     /// The level's schedules with nobody on call.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<ScheduleId>,
-    /// Users who were left out, because they were away and somebody else was there. From format 6 on.
+    /// Users who were left out, because they were away and somebody else was there.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub away: Vec<UserId>,
 }
@@ -261,7 +261,7 @@ pub enum FeedScope {
     User(UserId),
     /// Everybody's in one schedule.
     Schedule(ScheduleId),
-    /// The board of a team, which is a page and no calendar. From format 6 on.
+    /// The board of a team, which is a page and no calendar.
     Board(TeamId),
 }
 
@@ -276,7 +276,7 @@ pub struct Calendar {
     /// When `absences` last changed.
     pub read_at: Timestamp,
     pub created_at: Timestamp,
-    /// `None`: a file, or a list of times. From format 6 on.
+    /// `None`: a file, or a list of times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<CalendarSource>,
 }

@@ -1,4 +1,4 @@
-//! Changes who takes turns in a layer, so that the present turn stays with its user. From format 6 on.
+//! Changes who takes turns in a layer, so that the present turn stays with its user.
 //!
 //! A turn's user follows from its number and the number of users. Just adding one to the list would put anybody on call.
 

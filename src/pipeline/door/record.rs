@@ -35,7 +35,6 @@ pub struct Head {
     /// Set for a heartbeat's ping: the routing key is the heartbeat's, and the body whatever came with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ping: Option<PingHead>,
-    /// From format 5 of the state on, like `is_change`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directions: Option<Arc<Directions>>,
     /// Whether the body is a [`ChangeReport`](pd_domain::change_event::ChangeReport).

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::backoff::Backoff;
 use pd_base::clock::within;
 use pd_domain::command::{Actor, Command, CommandResult, Operation};
+use pd_domain::format;
 use pd_domain::incidents::state::State;
 use tokio::sync::watch;
 use uuid::Uuid;
@@ -16,6 +18,8 @@ const RESULT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long a command may wait for its append.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
+
+const MIGRATION_RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
 /// Submits commands through this process's door.
 #[derive(Clone)]
@@ -51,6 +55,14 @@ impl CommandIntake {
         idempotency_key: Option<Arc<str>>,
         ask: Operation,
     ) -> Result<CommandResult, SubmitError> {
+        // Checked before the command is stored, because a server of the previous release may be the one that decides it.
+        let needed = ask.min_format();
+        if !format::is_legacy(needed) {
+            self.wait_for_migration().await?;
+        }
+        if let Err(rejection) = format::check(needed, self.deps.state.borrow().format) {
+            return Ok(CommandResult::Rejected(rejection));
+        }
         let now = self.deps.clock.now();
         let id = self.deps.ids.uuid(now);
         let command = Command { id, actor, accepted_at: now, idempotency_key, operation: ask };
@@ -64,6 +76,36 @@ impl CommandIntake {
             .await
             .flatten()
             .ok_or(SubmitError::Pending { id })
+    }
+
+    /// Migrates legacy data once the state is loaded. Like loading, this waits as long as the store is unavailable.
+    ///
+    /// This server's first decision would migrate it too, but a standby server may not make one for a long time.
+    pub async fn migrate_legacy_data(&self) {
+        let mut backoff = MIGRATION_RETRY;
+        while self.deps.state.borrow().needs_migration() {
+            let operation = Operation::EnableFormat { format: format::PREVIOUS };
+            let reason = match self.submit(Actor::SERVER, None, operation).await {
+                Ok(CommandResult::Done(_)) => {
+                    return tracing::info!("migrated the data to storage format {}", format::PREVIOUS);
+                }
+                Ok(CommandResult::Rejected(rejection)) => rejection.to_string(),
+                Err(error) => error.to_string(),
+            };
+            tracing::warn!(reason, "cannot migrate the data yet; retrying");
+            self.deps.clock.sleep(backoff.next_pause(&*self.deps.ids)).await;
+        }
+    }
+
+    async fn wait_for_migration(&self) -> Result<(), IngestError> {
+        let mut state = self.deps.state.clone();
+        let migrated = async { state.wait_for(|state| !state.needs_migration()).await.is_ok() };
+        match within(&*self.deps.clock, WRITE_TIMEOUT, migrated).await {
+            Some(true) => Ok(()),
+            Some(false) | None => {
+                Err(IngestError::Store("the data is being migrated to a newer storage format".into()))
+            }
+        }
     }
 }
 

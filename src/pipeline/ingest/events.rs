@@ -174,8 +174,6 @@ impl EventIntake {
         // A retry gets the same key.
         let generate = || DedupKey::new(sent_as.unwrap_or(head.id).simple().to_string());
         let key = parsed.dedup_key.clone().unwrap_or_else(generate);
-        // Processes that only read the first format would lose it, and one of them might decide.
-        let sent_as = sent_as.filter(|_| self.deps.state.borrow().format >= 2);
         (Head { dedup_key: parsed.dedup_key.is_none().then(|| key.clone()), sent_as, ..head }, key)
     }
 

@@ -9,7 +9,6 @@ use pd_base::time::Timestamp;
 use pd_domain::change_event::ChangeReport;
 use pd_domain::directions::{Directions, Ignored};
 use pd_domain::event::ellipsis;
-use pd_domain::format;
 use pd_domain::incidents::state::State;
 use pd_domain::service::RoutingKey;
 use pd_store::journal::{ENTRY_BYTES_MAX, JournalName};
@@ -82,16 +81,9 @@ impl EventIntake {
     pub async fn accept_all(
         &self,
         via: &'static str,
-        mut all: Vec<Translated>,
+        all: Vec<Translated>,
     ) -> Result<Vec<String>, RejectReason> {
         self.check_open()?;
-        if self.deps.state.borrow().format < format::SENDER_ORDER {
-            all.retain(|it| {
-                let Content::Ignored { about, why } = &it.content else { return true };
-                self.ignored(Origin { via, key: Some(it.key) }, about, why);
-                false
-            });
-        }
         let Some(sender) = all.first().map(|it| self.sender(it.key)) else { return Ok(Vec::new()) };
         let (mut records, mut stored, mut names) = (Vec::new(), Vec::new(), Vec::new());
         for it in all {
@@ -131,23 +123,15 @@ impl EventIntake {
         it: Translated,
         records: &mut Vec<u8>,
     ) -> Result<(String, Timestamp, Stored), RejectReason> {
-        let too_old = format::refusal(self.deps.state.borrow().format, format::SENDERS);
-        match (it.content, too_old) {
-            (Content::Change(_), Some(reason)) => Err(RejectReason::unavailable(reason)),
-            // Without its directions, it would mean something else.
-            (Content::Event(_, Some(given)), Some(reason))
-                if given.update.is_some() || given.alert.is_some() =>
-            {
-                Err(RejectReason::unavailable(reason))
-            }
-            (Content::Change(report), None) => {
+        match it.content {
+            Content::Change(report) => {
                 let body = serde_json::to_vec(&report).expect("texts only");
                 let sent_as = it.sent_as.map(|id| hashed_id(&format!("{}\n{id}", it.key)));
                 let head = Head { sent_as, is_change: true, ..self.new_head(Some(it.key), body.len()) };
                 door::encode(&head, &body, records);
                 Ok((sent_as.unwrap_or(head.id).to_string(), head.at, Stored::Change(report.summary)))
             }
-            (Content::Ignored { about, why }, _) => {
+            Content::Ignored { about, why } => {
                 let ignored =
                     Ignored { about: ellipsis(&about, TEXT_CHARS_MAX), why: ellipsis(&why, TEXT_CHARS_MAX) };
                 let directions = Directions { ignored: Some(ignored.clone()), ..Directions::default() };
@@ -158,11 +142,11 @@ impl EventIntake {
                 door::encode(&head, NO_EVENT, records);
                 Ok((String::new(), head.at, Stored::Ignored(ignored)))
             }
-            (Content::Event(body, directions), too_old) => {
+            Content::Event(body, directions) => {
                 let (parsed, rewritten) = door::read(&body, None, true).map_err(invalid)?;
                 let body = rewritten.as_deref().unwrap_or(&body);
                 let (head, key) = self.head(&parsed, Some(it.key), it.sent_as.as_deref(), body.len());
-                let head = Head { directions: directions.filter(|_| too_old.is_none()), ..head };
+                let head = Head { directions, ..head };
                 door::encode(&head, body, records);
                 let what = match head.directions.as_ref().and_then(|it| it.request.clone()) {
                     None if head.directions.is_some_and(|it| it.is_implied) => Stored::Implied,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
+use pd_domain::format;
 use pd_domain::incidents;
 use pd_domain::notify::input::Input;
 use pd_domain::notify::snapshot::{self, Record};
@@ -16,7 +17,10 @@ use tokio::sync::watch;
 
 use super::deferred::Deferred;
 use super::sender::Sender;
-use crate::stage::{Error, InputPosition, Lane, Lanes, SourceInput, Stage, WakeReason, Wakeup, filter_facts};
+use crate::incidents::Incidents;
+use crate::stage::{
+    Error, Handle, InputPosition, Lane, Lanes, Loop, SourceInput, Stage, WakeReason, Wakeup, filter_facts,
+};
 
 pub struct Notify {
     sender: Sender,
@@ -57,6 +61,21 @@ impl Notify {
 
     fn may_send(&self, state: &State) -> bool {
         self.epoch.borrow().is_some_and(|epoch| state.epoch >= epoch)
+    }
+}
+
+impl Loop<Notify> {
+    /// Delays the migration of this stage until the incidents stage is migrated. Otherwise that stage would discard the
+    /// messages recorded in between, and replies to them would not be matched.
+    pub fn migrate_after(&mut self, incidents: &Handle<Incidents>) {
+        let status = incidents.status.clone();
+        let incidents = incidents.state.clone();
+        self.block_start(move |state| {
+            let is_loading = status.borrow().loading;
+            let must_wait =
+                format::is_legacy(state.format) && (is_loading || incidents.borrow().needs_migration());
+            must_wait.then(|| "waiting for the storage format migration".to_owned())
+        });
     }
 }
 

@@ -1,10 +1,17 @@
 //! Loads a stage's state before the stage does anything, however long its store takes to answer.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use pd_store::journal;
 
 use super::{CrashMarker, Error, Handle, Loop, ProcessEnv, Replica, Settings, Stage, Wakeup};
+
+/// How often a blocked stage checks whether it may start.
+const START_POLL: Duration = Duration::from_millis(50);
+
+/// Returns why a stage may not start on this state yet.
+pub(super) type StartBlocker<State> = Box<dyn Fn(&State) -> Option<String> + Send + Sync>;
 
 impl<S: Stage> Loop<S> {
     /// Creates a stage that loads its state when it runs, and waits for its store as long as that takes. Until then it
@@ -20,6 +27,11 @@ impl<S: Stage> Loop<S> {
         this.status.send_modify(|status| status.loading = true);
         this.loading = true;
         (this, handle)
+    }
+
+    /// Keeps the stage from publishing the state that it loads, and from deciding, while `blocker` returns a reason.
+    pub fn block_start(&mut self, blocker: impl Fn(&S::State) -> Option<String> + Send + Sync + 'static) {
+        self.start_blocker = Box::new(blocker);
     }
 
     /// Publishes a part of the state in place of the empty one, until all of it is loaded.
@@ -39,12 +51,20 @@ impl<S: Stage> Loop<S> {
 
     /// Loads the state if that is still to be done. Returns false if the process shuts down.
     pub(super) async fn load_first(&mut self) -> Result<bool, Error> {
+        if !self.loading {
+            return Ok(self.wait_until_unblocked(Arc::clone(&self.replica.state)).await);
+        }
         let mut backoff = self.settings.backoff();
         while self.loading {
             let loading = Replica::load(&*self.store, &self.journal);
             let Some(loaded) = self.env.shutdown.run_until_cancelled(loading).await else { return Ok(false) };
             match loaded {
-                Ok(replica) => self.finish_loading(replica),
+                Ok(replica) => {
+                    if !self.wait_until_unblocked(Arc::clone(&replica.state)).await {
+                        return Ok(false);
+                    }
+                    self.finish_loading(replica);
+                }
                 Err(Error::Store(error)) => {
                     self.note_loading_failure(&error);
                     if !self.env.sleep(backoff.next_pause(&*self.env.ids)).await {
@@ -55,6 +75,21 @@ impl<S: Stage> Loop<S> {
             }
         }
         Ok(true)
+    }
+
+    /// Returns false if the process shuts down first.
+    async fn wait_until_unblocked(&mut self, state: Arc<S::State>) -> bool {
+        loop {
+            let reason = (self.start_blocker)(&state);
+            let is_blocked = reason.is_some();
+            self.status.send_modify(|status| status.start_blocker = reason);
+            if !is_blocked {
+                return true;
+            }
+            if !self.env.sleep(START_POLL).await {
+                return false;
+            }
+        }
     }
 
     fn note_loading_failure(&self, error: &journal::Error) {

@@ -9,6 +9,7 @@ use pd_store::journal::{JournalName, JournalStore};
 use tokio::sync::{mpsc, watch};
 
 use super::batch::BatchResult;
+use super::load::StartBlocker;
 use super::ownership::Ownership;
 use super::pending_cursors::PendingCursors;
 use super::poison_tracker::PoisonTracker;
@@ -48,6 +49,7 @@ pub struct Loop<S: Stage> {
     pub(super) appended_at: Option<Duration>,
     /// The state is still to be loaded.
     pub(super) loading: bool,
+    pub(super) start_blocker: StartBlocker<S::State>,
     pub(super) ownership: Ownership,
     /// Durations of the latest appends.
     pub(super) latency: LatencyWindow<128>,
@@ -130,6 +132,7 @@ impl<S: Stage> Loop<S> {
             checked_at: world.clock.monotonic(),
             appended_at: None,
             loading: false,
+            start_blocker: Box::new(|_| None),
             ownership: standing,
             latency: LatencyWindow::default(),
             verified_at: Duration::ZERO,

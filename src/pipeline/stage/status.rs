@@ -27,6 +27,8 @@ pub struct Status {
     pub followed_at: Option<Timestamp>,
     /// The state is still to be loaded: the published one is empty, or only a part.
     pub loading: bool,
+    /// Why the stage does not start, although its state could be loaded.
+    pub start_blocker: Option<String>,
     /// Why it cannot continue at present.
     pub blocked: Option<String>,
     /// It has stopped for good and needs an operator.

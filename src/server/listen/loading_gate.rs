@@ -29,7 +29,8 @@ async fn respond_when_loaded(
     if !loading || PUBLIC_PATHS.contains(&request.uri().path()) {
         return next.run(request).await;
     }
-    let blocked = incidents.borrow().blocked.clone();
-    let why = blocked.unwrap_or_else(|| "the state of the incidents is being read".to_owned());
+    let Status { start_blocker, blocked, .. } = incidents.borrow().clone();
+    let why =
+        start_blocker.or(blocked).unwrap_or_else(|| "the state of the incidents is being read".to_owned());
     pd_api::Error::unavailable(why, RETRY_AFTER).into_response()
 }

@@ -1,5 +1,7 @@
 //! Starts the stages, the sending and the background jobs, once events can come in.
 
+use std::sync::Arc;
+
 use futures_util::future::BoxFuture;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
@@ -12,6 +14,7 @@ use super::Server;
 use crate::Error;
 use crate::stages::Tasks;
 use crate::startup::epoch;
+use crate::startup::format_upgrade::{self, FormatUpgrade};
 use crate::stores::StoreKind;
 
 /// What is built, and does not run yet.
@@ -28,9 +31,22 @@ impl Server {
     pub(super) async fn start_pipeline(
         &mut self,
         mut pipeline: Pipeline,
+        upgrade: &mut FormatUpgrade,
         threads: &tokio::runtime::Handle,
     ) -> Result<(), Error> {
         pipeline.stages.finish_loading().await?;
+        if matches!(self.stores.kind, StoreKind::Files(_)) {
+            upgrade.prepare().await?;
+            // Only now: the release that restores the backup may be unable to read compressed entries.
+            self.stores.files.iter().for_each(|file| file.start_packing());
+        } else {
+            let peers = self.peers.subscribe();
+            let clock = Arc::clone(&self.world.clock);
+            pipeline
+                .stages
+                .incidents
+                .block_start(move |state| format_upgrade::start_blocker(state, &peers.borrow(), clock.now()));
+        }
         let Pipeline { stages: Tasks { incidents, notify, sends, updates, .. }, jobs, door, intake } =
             pipeline;
         self.stages.spawn_on(self.loops.watch("incidents", Incidents::run(incidents)), threads);

@@ -1,84 +1,170 @@
-//! A server on files switches to its release's storage format by itself, after a backup that the previous release can
-//! restore.
+//! Upgrades the storage format at startup.
+//!
+//! A server on SQLite moves to the newest format automatically, after a backup that the older release can restore. On a
+//! shared store, it only migrates legacy data, and only if every running server can read the result.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use pd_base::clock::SharedClock;
-use pd_base::ids::SharedIds;
+use pd_base::time::Timestamp;
 use pd_domain::command::Operation;
-use pd_domain::format::{self, NEWEST};
+use pd_domain::format::{self, NEWEST, PREVIOUS, PREVIOUS_RELEASE};
 use pd_domain::incidents::state::State;
 use pd_pipeline::ingest::CommandIntake;
+use pd_wire::status::ProcessReport;
 use tokio::sync::watch;
 
 use super::data_dir::DataDir;
-use super::startup_secrets;
-use crate::status::internal_service;
+use crate::Error;
+use crate::status::{internal_service, peers};
 
 /// Copies the running installation into a new directory.
 pub type Backup = Arc<dyn Fn(&Path) -> Result<(), String> + Send + Sync>;
 
+/// The upgrade of a server on SQLite.
 pub(crate) struct FormatUpgrade {
     pub(crate) data_dir: Arc<DataDir>,
     pub(crate) commands: CommandIntake,
     pub(crate) incidents: watch::Receiver<Arc<State>>,
     pub(crate) clock: SharedClock,
-    pub(crate) ids: SharedIds,
     pub(crate) backup: Backup,
-    /// Why it has not been switched, for the status.
+    /// Shown by `pd status`.
     pub(crate) problem: watch::Sender<Option<String>>,
+    pub(crate) has_backup: bool,
 }
 
 impl FormatUpgrade {
-    /// Switches if there is a newer format, then does what needs it. An installation that was just created (`founded`)
-    /// needs no backup.
-    pub(crate) async fn run(self, founded: bool) {
-        self.upgrade(founded).await;
-        startup_secrets::reseal_user_keys(&self.data_dir, &self.commands, &self.incidents, &*self.ids).await;
+    /// Backs up legacy data. Call it before the stages run, because their first decision migrates the data.
+    pub(crate) async fn prepare(&mut self) -> Result<(), Error> {
+        check_supported(&self.incidents.borrow())?;
+        if !self.incidents.borrow().needs_migration() {
+            return Ok(());
+        }
+        // Paging matters more than the ability to downgrade, so a failed backup does not stop the server.
+        if let Err(reason) = self.back_up().await {
+            self.report(format!(
+                "{reason}. The data is migrated to storage format {PREVIOUS} without it, so that paging can continue"
+            ));
+        }
+        Ok(())
     }
 
-    async fn upgrade(&self, founded: bool) {
-        let format = format::of(self.incidents.borrow().format);
-        if format >= NEWEST {
+    /// Switches to the newest format while the server runs.
+    pub(crate) async fn finish(mut self) {
+        if self.format() >= NEWEST {
             return;
         }
-        let made = if founded { Ok(None) } else { self.back_up(format).await.map(Some) };
-        let switched = match made {
-            Ok(backup) => enable_newest(&self.commands).await.map(|()| backup),
-            Err(reason) => Err(format!("the backup failed: {reason}")),
-        };
-        match switched {
-            Ok(Some(backup)) => {
-                let backup = backup.display().to_string();
-                tracing::info!(
-                    format = NEWEST,
-                    backup,
-                    "stored data use a new format; the backup is in the old one"
-                );
-            }
-            Ok(None) => tracing::debug!(format = NEWEST, "stored data begin in this format"),
-            Err(reason) => {
-                let problem = format!(
-                    "stored data stay in format {format}, and some requests are refused until they use format {NEWEST}: \
-                     {reason}. The next start tries again, and so does `pd store upgrade`, without a backup"
-                );
-                tracing::warn!(problem);
-                self.problem.send_replace(Some(problem));
-            }
+        match self.enable_newest().await {
+            Ok(()) => tracing::info!("upgraded the data to storage format {NEWEST}"),
+            Err(reason) => self.report(format!(
+                "cannot upgrade to storage format {NEWEST}: {reason}. Restart the server to try again, or run \
+                 `pd store upgrade` to upgrade without a backup"
+            )),
         }
     }
 
-    async fn back_up(&self, format: u16) -> Result<PathBuf, String> {
+    async fn enable_newest(&mut self) -> Result<(), String> {
+        if !self.has_backup {
+            self.back_up().await?;
+        }
+        internal_service::submit(&self.commands, Operation::EnableFormat { format: NEWEST }).await.map(drop)
+    }
+
+    async fn back_up(&mut self) -> Result<(), String> {
         let at = self.clock.now().to_iso().replace([':', '-'], "");
-        let to = self.data_dir.at(format!("backup-format-{format}-{at}"));
-        let (backup, path) = (Arc::clone(&self.backup), to.clone());
-        let copied = tokio::task::spawn_blocking(move || backup(&path)).await;
-        copied.map_err(|error| error.to_string())??;
-        Ok(to)
+        let directory = self.data_dir.at(format!("backup-format-{}-{at}", self.format()));
+        tracing::info!(directory = %directory.display(), "backing up the data before upgrading its storage format");
+        let backup = Arc::clone(&self.backup);
+        let result = tokio::task::spawn_blocking(move || backup(&directory)).await;
+        let result = result.unwrap_or_else(|error| Err(error.to_string()));
+        self.has_backup = result.is_ok();
+        result.map_err(|reason| format!("the pre-upgrade backup failed: {reason}"))
+    }
+
+    fn format(&self) -> u16 {
+        format::of(self.incidents.borrow().format)
+    }
+
+    fn report(&self, problem: String) {
+        tracing::warn!("{problem}");
+        self.problem.send_replace(Some(problem));
     }
 }
 
-pub(crate) async fn enable_newest(commands: &CommandIntake) -> Result<(), String> {
-    internal_service::submit(commands, Operation::EnableFormat { format: NEWEST }).await.map(|_| ())
+/// Why this server may not start working on a shared store.
+pub(crate) fn start_blocker(state: &State, reports: &[ProcessReport], now: Timestamp) -> Option<String> {
+    if let Err(error) = check_supported(state) {
+        return Some(error.to_string());
+    }
+    if state.needs_migration() { migration_blocker(reports, now) } else { None }
+}
+
+fn check_supported(state: &State) -> Result<(), Error> {
+    if state.format > NEWEST { Err(Error::NewerFormat(state.format)) } else { Ok(()) }
+}
+
+fn migration_blocker(reports: &[ProcessReport], now: Timestamp) -> Option<String> {
+    // Once the reports have been exchanged, they include at least this server's.
+    if reports.is_empty() {
+        return Some("checking the versions of the other servers before migrating the data".to_owned());
+    }
+    let outdated: Vec<String> = reports
+        .iter()
+        .filter(|report| peers::is_recent(report, now) && format::is_legacy(report.process.newest_format))
+        .map(|report| format!("{} ({})", report.process.node, report.process.version))
+        .collect();
+    if outdated.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "a rolling upgrade cannot skip pd {PREVIOUS_RELEASE}, and older servers are still running: {}. Upgrade every \
+         server to {PREVIOUS_RELEASE} first, or stop the older servers and this one takes over within 30 seconds",
+        outdated.join(", ")
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use pd_wire::status::Process;
+
+    use super::*;
+
+    const NOW: Timestamp = Timestamp::from_millis(1_800_000_000_000);
+
+    fn report(node: &str, version: &str, newest_format: u16, age_seconds: u64) -> ProcessReport {
+        ProcessReport {
+            process: Process {
+                node: node.into(),
+                version: version.into(),
+                newest_format,
+                ..Process::default()
+            },
+            told_at: NOW.minus(Duration::from_secs(age_seconds)).to_iso(),
+        }
+    }
+
+    #[test]
+    fn migration_waits_only_for_running_servers_that_cannot_read_the_result() {
+        let beside = |peer| migration_blocker(&[report("a", "0.4.0", NEWEST, 0), peer], NOW);
+        assert!(migration_blocker(&[], NOW).is_some());
+        assert_eq!(beside(report("b", "0.3.0", 6, 10)), None);
+        assert_eq!(beside(report("b", "0.2.0", 5, 30)), None);
+        for (version, newest_format) in [("0.2.0", 5), ("0.1.0", 0)] {
+            let reason = beside(report("b", version, newest_format, 10)).unwrap();
+            assert!(
+                reason.contains(&format!("b ({version}). Upgrade every server to 0.3.0 first")),
+                "{reason}"
+            );
+        }
+    }
+
+    #[test]
+    fn data_of_a_newer_release_blocks_the_start() {
+        let blocker = |format| start_blocker(&State { format, ..State::default() }, &[], NOW);
+        assert_eq!(blocker(NEWEST), None);
+        assert!(blocker(NEWEST + 1).unwrap().contains("newer release"));
+    }
 }

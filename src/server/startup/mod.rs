@@ -34,8 +34,6 @@ pub(super) struct Startup {
     pub(super) commands: CommandIntake,
     pub(super) contexts: Option<PathBuf>,
     pub(super) url: Url,
-    /// Whether a new installation need not wait for `pd store upgrade`: no older release can use its stores.
-    pub(super) begins_in_newest_format: bool,
     /// Nothing is sent until this is set.
     pub(super) epoch: watch::Sender<Option<u32>>,
     /// Why this process sends nothing, for its status.
@@ -46,9 +44,20 @@ impl Startup {
     /// Waits for the state to be loaded. Returns when sending may begin, or when an operator must act.
     pub(super) async fn run(self) {
         let mut status = self.incidents.status.clone();
-        if status.wait_for(|status| !status.loading).await.is_err() {
+        let mut logged = None;
+        let loaded = status.wait_for(|status| {
+            if status.start_blocker != logged
+                && let Some(reason) = &status.start_blocker
+            {
+                tracing::warn!("not ready: {reason}");
+                logged = Some(reason.clone());
+            }
+            !status.loading
+        });
+        if loaded.await.is_err() {
             return;
         }
+        self.commands.migrate_legacy_data().await;
         if self.incidents.state.borrow().account.is_none() && !self.ensure_installed().await {
             return;
         }
@@ -94,11 +103,6 @@ impl Startup {
                     founded.hint(),
                     key.display()
                 ));
-                if self.begins_in_newest_format
-                    && let Err(reason) = format_upgrade::enable_newest(&self.commands).await
-                {
-                    tracing::warn!(reason, "stored data begin in an old format: run `pd store upgrade`");
-                }
             }
             Err(error) => {
                 let cause =

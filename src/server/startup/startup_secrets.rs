@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use pd_base::ids::Ids;
 use pd_domain::command::{Operation, ResealedKey};
-use pd_domain::format;
 use pd_domain::incidents::state::State;
 use pd_pipeline::ingest::CommandIntake;
 use tokio::sync::watch;
@@ -48,9 +47,6 @@ pub(crate) async fn reseal_user_keys(
     ids: &dyn Ids,
 ) {
     let state = Arc::clone(&incidents.borrow());
-    if format::refusal(state.format, 3).is_some() {
-        return;
-    }
     let users = state.users.values().map(|user| (user.id.object_id(), &user.key));
     let others = state.subscribers().map(|(id, subscriber)| (id, &subscriber.endpoint().key));
     let integrations = state.services.values().flat_map(|service| &service.integrations);

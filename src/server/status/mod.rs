@@ -89,6 +89,7 @@ impl StatusSources {
             why_not.extend(stopped);
             Vec::new()
         };
+        why_not.extend(self.incidents.status.borrow().start_blocker.clone());
         if self.shutdown.is_cancelled() {
             why_not.push("the process is shutting down".to_owned());
         }

@@ -83,7 +83,7 @@ pub(crate) fn may_run(reports: &[ProcessReport], process: Uuid, now: Timestamp) 
     reports.is_empty() || reports.iter().any(|it| is_its(it) && is_recent(it, now))
 }
 
-fn is_recent(report: &ProcessReport, now: Timestamp) -> bool {
+pub(crate) fn is_recent(report: &ProcessReport, now: Timestamp) -> bool {
     let age_max = PUBLISH_INTERVAL + 2 * READ_EVERY + CLOCK_SKEW_MAX;
     Timestamp::parse(&report.told_at).is_some_and(|at| now.since(at) < age_max)
 }
@@ -136,6 +136,7 @@ pub(crate) async fn exchange_status(
     let (started_at, mut away_since) = (clock.now(), Some(away_since));
     let mut told_at: Option<Duration> = None;
     let mut presence: Option<Box<dyn Presence>> = None;
+    shutdown.run_until_cancelled(doors.opened()).await;
     while !shutdown.is_cancelled() {
         if let (None, Some(store)) = (&presence, doors.database()) {
             presence = store.presence().await.ok();

@@ -11,7 +11,6 @@ use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
 use pd_domain::activity::{Activity, AwayCause, Lapse, LapseKind};
 use pd_domain::command::{Actor, Operation};
-use pd_domain::format::PRODUCTION;
 use pd_domain::incidents::state::State;
 use pd_domain::schedule::Span;
 use pd_pipeline::ingest::{CommandIntake, Tally};
@@ -97,7 +96,7 @@ impl Task {
         mut asked: mpsc::Receiver<oneshot::Sender<()>>,
     ) {
         let Ok(state) =
-            self.deps.incidents.wait_for(|state| state.format >= PRODUCTION).await.map(|it| it.clone())
+            self.deps.incidents.wait_for(|state| state.account.is_some()).await.map(|it| it.clone())
         else {
             return;
         };
@@ -141,7 +140,7 @@ impl Task {
     /// Returns whether nothing is left to store.
     async fn record(&mut self) -> bool {
         let state = Arc::clone(&self.deps.incidents.borrow());
-        if state.format < PRODUCTION || !self.confirm().await {
+        if state.account.is_none() || !self.confirm().await {
             return false;
         }
         let accepted = self.deps.tally.accepted();

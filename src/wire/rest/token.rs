@@ -13,7 +13,7 @@ use crate::tolerant::OrUnknown;
 pub enum Scope {
     Full,
     Read,
-    /// Read, with the texts of senders marked: for AI agents. From format 5 on.
+    /// Read, with the texts of senders marked: for AI agents.
     Agent,
 }
 

@@ -8,11 +8,11 @@ use http::Request;
 use pd_api::deps::{Deps, SubmitError};
 use pd_base::time::Timestamp;
 use pd_channels::answers::{Callback, CallbackError, CallbackResponse, Callbacks, Received};
+use pd_domain::answer::conversation::{About, Delivery, MessageNote, SentMessage};
 use pd_domain::answer::{AnswerGrant, Choice};
 use pd_domain::channel::Channel;
 use pd_domain::command::Operation;
 use pd_domain::event::EventAction;
-use pd_domain::format::NEWEST;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{NotifyOutcome, PageId};
 use pd_domain::notify::{self, NotificationId};
@@ -29,12 +29,7 @@ const COOKIE: &str = "pd_answered=1";
 
 /// An installation with one incident, which is assigned to the user `eve`.
 fn installation() -> Fixture {
-    installation_in(NEWEST)
-}
-
-fn installation_in(format: u16) -> Fixture {
     let world = Fixture::new();
-    world.submit(Operation::EnableFormat { format });
     world.send_event(EventAction::Trigger, "db");
     world
 }
@@ -407,23 +402,30 @@ async fn send_texts(world: &Fixture, sent: &[(&str, u64, u64)]) {
             informs: false,
         });
     }
-}
-
-/// Also while the nodes of a cluster are updated, and after that.
-#[tokio::test]
-async fn a_text_answers_the_latest_message() {
-    for format in [4, NEWEST] {
-        answer_by_text(format).await;
+    for (n, bundle) in (1..).zip(sent.chunk_by(|one, other| one.0 == other.0)) {
+        let (receipt, _, seconds) = bundle[0];
+        let asks = bundle.iter().map(|(_, number, _)| IncidentNumber::new(*number)).collect();
+        let message = SentMessage {
+            id: None,
+            channel: Channel::Sms,
+            contact_method: method,
+            at: START.plus(Duration::from_secs(seconds)),
+            about: About::Incidents { asks, informs: Vec::new() },
+            delivery: Delivery::Accepted(receipt.into()),
+        };
+        let note =
+            MessageNote { n, epoch: 0, user: eve.id, ends: Vec::new(), message: Some(Arc::new(message)) };
+        world.notify(notify::Fact::MessageNoted(Box::new(note)));
     }
 }
 
-async fn answer_by_text(format: u16) {
-    let world = installation_in(4);
+#[tokio::test]
+async fn a_text_answers_the_latest_message() {
+    let world = installation();
     for key in ["web", "dns", "ntp"] {
         world.send_event(EventAction::Trigger, key);
     }
     send_texts(&world, &[("SM1", 1, 0), ("SM2", 2, 60), ("SM2", 3, 60)]).await;
-    world.submit(Operation::EnableFormat { format });
     world.advance(90);
     let both = "#2 web is down: acknowledged by you since 01:01\n#3 dns is down: acknowledged by you since 01:01\n\
                 Waiting for you: #1, #4. Reply: ack all";

@@ -94,15 +94,11 @@ async fn a_service_lives() {
 }
 
 #[tokio::test]
-async fn accepting_automatic_mails_waits_for_its_format() {
+async fn an_email_integration_can_accept_automatic_emails() {
     let world = Fixture::new();
     let path = format!("/services/{}/integrations", world.first_id("services").await);
     let new =
         json!({"integration": {"type": "generic_email_inbound_integration", "email_accepts": ["bounces"]}});
-    world.submit(pd_domain::command::Operation::EnableFormat { format: 5 });
-    let (_, error) = world.call("POST", &path, Some(new.clone())).await.error(400);
-    assert!(error.contains("pd store upgrade"), "{error}");
-    world.submit(pd_domain::command::Operation::EnableFormat { format: 6 });
     let made = world.call("POST", &path, Some(new)).await.expect(201);
     assert_eq!(made["integration"]["email_accepts"], json!(["bounces"]));
 }

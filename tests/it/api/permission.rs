@@ -7,7 +7,6 @@ use futures_util::FutureExt as _;
 use pd_api::routes::{Route, SelfService, page_table, table};
 use pd_domain::access::Access;
 use pd_domain::command::Operation;
-use pd_domain::format;
 use pd_domain::user::Role;
 use serde_json::{Value, json};
 
@@ -144,7 +143,6 @@ async fn everybody_looks_after_themselves_and_nobody_else() {
 #[tokio::test]
 async fn absences_subscriptions_codes_and_cover_are_ones_own() {
     let world = Fixture::new();
-    world.submit(Operation::EnableFormat { format: format::NEWEST });
     let (ann, _) = create_user(&world, "ann", "limited_user", None).await;
     let away = json!({"absence": {"start": "2026-02-01T00:00:00Z", "end": "2026-02-02T00:00:00Z"}});
     let (me, token) = create_user(&world, "bob", "limited_user", None).await;

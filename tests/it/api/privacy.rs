@@ -6,7 +6,6 @@ use http_body_util::BodyExt as _;
 use pd_api::deps::Settings;
 use pd_domain::command::Operation;
 use pd_domain::event::EventAction;
-use pd_domain::format::NEWEST;
 use serde_json::{Value, json};
 
 use super::audit;
@@ -48,7 +47,6 @@ async fn send(world: &Fixture, token: &str, request: &str, body: Option<Value>) 
 /// Creates Bob, who has a telephone number, a webhook and a private e-mail address; a heartbeat; and an incident whose
 /// event contains the keys and a mail address of its service. Returns Bob's id, his token and the heartbeat's key.
 async fn create_private_data(world: &Fixture) -> (String, String, String) {
-    world.submit(Operation::EnableFormat { format: NEWEST });
     let (bob, token) = create_user(world, "bob", "limited_user").await;
     for (kind, address) in [
         ("sms_contact_method", format!("+49{PHONE}")),

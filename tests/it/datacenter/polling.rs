@@ -26,11 +26,6 @@ fn another_server_reads_the_answers_after_a_kill_and_a_name_is_not_shared_unnoti
     let config = twilio.config(&token.path().display().to_string());
     let mut installation = Installation::start_told(&cluster, &DATACENTERS, 0, (&[], &config));
     let rig = &installation.servers[0];
-    // The switch waits until the server knows the others.
-    let upgrade = json!({"format": {"version": pd_domain::format::NEWEST}}).to_string();
-    rig.wait_until("the format is the newest", TIMEOUT, || {
-        rig.request("PUT", "/format", Some(upgrade.as_bytes())).is_ok_and(|answer| answer.status == 200)
-    });
     user(rig, "ann", &[("sms", ANN, 0)]);
     let number = open_and_page(rig, "ann");
     assert!(poll(TIMEOUT, || installation.servers.iter().any(has_polled)), "{}", installation.said());

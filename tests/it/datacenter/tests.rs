@@ -41,7 +41,6 @@ fn nothing_is_lost_or_repeated_in_a_rolling_upgrade() {
     let Some(cluster) = alone() else { return };
     let mut installation =
         Installation::start_program(&cluster, &std::env::var("PD_PREVIOUS_PROGRAM").unwrap());
-    installation.servers[0].rest("PUT", "/format", Some(&serde_json::json!({"format": {"version": 5}})));
     let figures = run(&cluster, &mut installation, Failure::Upgrade, &PACE);
     let _ = writeln!(std::io::stderr(), "{figures}");
     assert_eq!(figures.broken_promises(), Vec::<String>::new(), "{}", installation.said());

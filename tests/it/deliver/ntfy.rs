@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use pd_channels::ntfy::{Ntfy, Settings};
 use pd_channels::receivers;
-use pd_domain::format::CONVERSATIONS;
 use pd_domain::incident::StoredEvent;
 use pd_pipeline::notify::transport::{Outcome, Transport as _};
 use serde_json::{Value, json};
@@ -201,9 +200,6 @@ fn a_button_reports_whether_it_worked() {
 fn a_test_is_loud_and_its_page_says_whether_it_was_answered() {
     let server = Server::start();
     let rig = Rig::start_with(&config(&server));
-    rig.wait_until("answers to tests are recorded", SOON, || {
-        rig.rest("GET", "/status", None)["status"]["format"].as_u64() >= Some(CONVERSATIONS.into())
-    });
     page_by(&rig, "bob", "oncall-x7", None);
     rig.ok(&["user", "test", "bob"]);
     let test = server.published().remove(0);

@@ -2,7 +2,6 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use pd_domain::channel::Channel;
-use pd_domain::format::CONVERSATIONS;
 use serde_json::Value;
 
 use super::outcome_text;
@@ -90,9 +89,6 @@ fn a_confirmation_on_the_phone_acknowledges() {
 fn a_test_rings_until_it_is_confirmed_or_answered_elsewhere() {
     let server = Server::start();
     let rig = start(&server);
-    rig.wait_until("the state has messages", SOON, || {
-        rig.rest("GET", "/status", None)["status"]["format"].as_u64() >= Some(CONVERSATIONS.into())
-    });
     let bob = page_by(&rig, KIND, "bob", &key("bob"), None);
     assert_eq!(rig.pd(&["user", "test", "bob", "--wait", "1s"]).status.code(), Some(1));
     assert_eq!((server.messages()[0]["priority"].as_str(), server.ringing()), ("2", 1));

@@ -46,7 +46,6 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
     let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
     world.set_levels(&[(&ann, 60.0), (&bob, 60.0)]);
     // Timelines say how a user answered once stored data use the new format.
-    world.rig.wait_until("the format", SOON, || world.rig.pd(&["store", "upgrade"]).status.success());
     world.trigger("db1");
 
     let mail = world.mail.wait_for(1, SOON)[0].text();
@@ -100,7 +99,6 @@ fn links_from_before_a_restore_do_not_reach_the_incident_that_has_their_number_n
     world.rig.keep_address();
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
     world.set_levels(&[(&ann, 60.0)]);
-    world.rig.wait_until("the format", SOON, || world.rig.pd(&["store", "upgrade"]).status.success());
     let [data, copy] = [world.rig.data(), &world.rig.home().join("copy")].map(|it| it.display().to_string());
     world.rig.ok(&["backup", "--data", &data, &copy]);
     // The second restore begins an epoch with the same number as the first.

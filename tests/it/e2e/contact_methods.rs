@@ -22,9 +22,6 @@ fn start(mail: &smtp::Server, ntfy: &ntfy::Server) -> Rig {
     );
     let rig = Rig::start_with(&config);
     // A new installation switches to the newest format soon after its first start.
-    rig.wait_until("stored data use format 4", SOON, || {
-        rig.rest("GET", "/status", None)["status"]["format"].as_u64() >= Some(4)
-    });
     rig
 }
 

@@ -56,9 +56,6 @@ fn forward(mut client: TcpStream, mut server: TcpStream, lost: bool) {
 #[test]
 fn what_was_resolved_meanwhile_does_not_page_again() {
     let rig = Rig::start();
-    rig.wait_until("the store is in a format that remembers", LONG, || {
-        rig.rest("GET", "/status", None)["status"]["format"].as_u64() >= Some(2)
-    });
     let between = DroppingProxy::start(&rig.context().address);
     let by_it = |line: &[&str]| {
         let mut command = rig.command();

@@ -328,11 +328,8 @@ impl Rig {
         text(&output.stdout)
     }
 
-    /// Applies a configuration, once stored data have the newest format, which is soon after the first start.
+    /// Applies a configuration.
     pub fn apply(&self, configuration: &Value) {
-        self.wait_until("the format is the newest", Duration::from_secs(60), || {
-            self.get("/status").json()["status"]["format"] == pd_domain::format::NEWEST
-        });
         self.rest("POST", "/configuration", Some(&serde_json::json!({ "configuration": configuration })));
     }
 

@@ -67,7 +67,7 @@ fn fault_duration(town: &SimulationRun, chance: &Rng, mean: u64) -> Duration {
     chance.duration_around(Duration::from_secs(mean)).min(left)
 }
 
-async fn inject(town: Arc<SimulationRun>, trouble: FaultKind, chance: Rng) {
+pub(super) async fn inject(town: Arc<SimulationRun>, trouble: FaultKind, chance: Rng) {
     let machine = chance.index(town.plan.machines);
     let who = machine_name(machine);
     match trouble {

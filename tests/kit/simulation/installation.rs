@@ -12,7 +12,6 @@ use pd_domain::command::{
     Actor, Bootstrap, Command, CommandOutput, CommandResult, EscalationRuleFields, NewContactMethod,
     NewIntegration, NewUser, NotificationRuleFields, Operation, PolicyChange, ServiceChange,
 };
-use pd_domain::format;
 use pd_domain::forward::{Forward, Receiver};
 use pd_domain::id::{ContactMethodId, IdKey, ObjectId, PolicyId, ServiceId, UserId};
 use pd_domain::incident_event::EventType;
@@ -56,17 +55,22 @@ pub(super) fn keyring() -> Arc<Keyring> {
 
 /// Created once per process.
 pub(super) fn installation(mode: Mode) -> &'static Installation {
-    static FIRST_FORMAT: OnceLock<Installation> = OnceLock::new();
+    static BASIC: OnceLock<Installation> = OnceLock::new();
     static WITH_ANSWERS: OnceLock<Installation> = OnceLock::new();
-    static NEWEST_FORMAT: OnceLock<Installation> = OnceLock::new();
+    static WITH_SCHEDULE: OnceLock<Installation> = OnceLock::new();
+    static FIRST_FORMAT: OnceLock<Installation> = OnceLock::new();
     match mode {
         Mode::Safety | Mode::Liveness | Mode::Overload => {
-            FIRST_FORMAT.get_or_init(|| InstallationBuilder::new().in_first_format().build())
+            BASIC.get_or_init(|| InstallationBuilder::new().with_services().build())
         }
-        Mode::Senders => NEWEST_FORMAT.get_or_init(|| {
-            let mut builder = InstallationBuilder::new().in_first_format();
-            builder.execute(Operation::EnableFormat { format: format::NEWEST });
+        Mode::Senders => WITH_SCHEDULE.get_or_init(|| {
+            let mut builder = InstallationBuilder::new().with_services();
             builder.add_schedule();
+            builder.build()
+        }),
+        Mode::Upgrade => FIRST_FORMAT.get_or_init(|| {
+            let mut builder = InstallationBuilder::new().with_services();
+            builder.facts.retain(|fact| !matches!(fact, Fact::FormatEnabled { .. }));
             builder.build()
         }),
         Mode::Answers => WITH_ANSWERS.get_or_init(|| InstallationBuilder::new().with_answers()),
@@ -108,7 +112,7 @@ impl InstallationBuilder {
         UserId::from(self.create(Operation::Bootstrap(Box::new(founding))))
     }
 
-    fn in_first_format(mut self) -> Self {
+    fn with_services(mut self) -> Self {
         let owner = self.bootstrap();
         let ann = self.user("ann", &[(Channel::Email, 0), (Channel::Webhook, 30)]);
         let bob = self.user("bob", &[(Channel::Webhook, 0)]);
@@ -154,7 +158,6 @@ impl InstallationBuilder {
 
     fn with_answers(mut self) -> Installation {
         self.bootstrap();
-        self.execute(Operation::EnableFormat { format: format::NEWEST });
         let ann = self.user_without_mail(PAGED[0], &[(Channel::Sms, 0), (Channel::Telegram, 50)]);
         let bob = self.user_without_mail(PAGED[1], &[(Channel::Telegram, 0)]);
         let cyd = self.user_without_mail(PAGED[2], &[(Channel::Sms, 0)]);

@@ -2,7 +2,7 @@
 //! and one seed, while everything around them fails in the ways it can, and checks that read the journals themselves.
 //!
 //! Reading order: `plan`, what a seed decides; `simulation_run`, the parts of a run; `process`, a process from
-//! start to end, and `way_back`, what it runs beside its stages; `fault_schedule`, `damage`, `restoring` and `overload`,
+//! start to end, and `way_back`, what it runs beside its stages; `fault_schedule`, `damage`, `restoring`, `upgrade` and `overload`,
 //! the failures; `monitoring`, `late_senders`, `responders`, `people`, `administrator`, `providers` and `messengers`, the
 //! outside world; `check`, what must hold; `trace`, who did what.
 
@@ -27,6 +27,7 @@ mod rng;
 mod simulation_run;
 mod store_faults;
 mod trace;
+mod upgrade;
 mod wake_order;
 mod way_back;
 
@@ -129,6 +130,9 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
     if mode == Mode::Senders {
         tokio::spawn(administrator::run(Arc::clone(&town), administrator::replace_key_or_last_resort));
         tokio::spawn(administrator::run(Arc::clone(&town), administrator::change_shifts));
+    }
+    if mode == Mode::Upgrade {
+        tokio::spawn(upgrade::run(Arc::clone(&town)));
     }
     tokio::spawn(restoring::run(Arc::clone(&town)));
     let mut looks = 0u64;

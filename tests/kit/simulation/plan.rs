@@ -18,11 +18,14 @@ pub enum Mode {
     /// For a while everything is slow, the load is high, a provider refuses many messages, and a process is frozen.
     /// Overload protection must keep its promises; then as for liveness.
     Overload,
-    /// As for liveness, in the newest format: people answer, messages are reported as undelivered, providers are polled,
+    /// As for liveness: people answer, messages are reported as undelivered, providers are polled,
     /// and events go to a forward and a subscription. The stores may be restored before everything works again.
     Answers,
-    /// As for liveness, in the newest format: senders give their events an order, and deliver them late and twice.
+    /// As for liveness: senders give their events an order, and deliver them late and twice.
     Senders,
+    /// As for liveness, on data in the first storage format. Processes crash while they migrate it, and an administrator
+    /// later enables the newest format.
+    Upgrade,
 }
 
 /// A kind of fault.
@@ -141,14 +144,14 @@ impl Plan {
             Mode::Safety => (seconds(570), seconds(600), seconds(600)),
             Mode::Liveness => (seconds(400), seconds(340), seconds(600)),
             Mode::Overload => (seconds(300), seconds(240), seconds(450)),
-            Mode::Answers | Mode::Senders => (seconds(300), seconds(250), seconds(450)),
+            Mode::Answers | Mode::Senders | Mode::Upgrade => (seconds(300), seconds(250), seconds(450)),
         };
         if mode == Mode::Answers {
             // Each of its many providers is to fail now and then.
             troubles.extend([FaultKind::Provider; 2]);
         }
         // About so many events, however many monitoring systems there are.
-        let events = if matches!(mode, Mode::Answers | Mode::Senders) { 100 } else { 200 };
+        let events = if matches!(mode, Mode::Answers | Mode::Senders | Mode::Upgrade) { 100 } else { 200 };
         let event_pause = events_until * u32::try_from(monitors).unwrap_or(1) / events;
         Self {
             mode,
@@ -172,7 +175,7 @@ impl Plan {
             restore: match mode {
                 Mode::Safety => chance.permille(150).then(|| Restore::new(chance, 360)),
                 Mode::Answers => chance.permille(300).then(|| Restore::new(chance, 120)),
-                Mode::Liveness | Mode::Overload | Mode::Senders => None,
+                Mode::Liveness | Mode::Overload | Mode::Senders | Mode::Upgrade => None,
             },
             segment: *chance.pick(&[16, 32, 64, 256]),
             lost_machine: (mode == Mode::Liveness && chance.permille(300))
@@ -199,7 +202,7 @@ impl Plan {
     /// The channels that have providers.
     pub(super) fn channels(&self) -> &'static [Channel] {
         match self.mode {
-            Mode::Safety | Mode::Liveness | Mode::Overload | Mode::Senders => {
+            Mode::Safety | Mode::Liveness | Mode::Overload | Mode::Senders | Mode::Upgrade => {
                 &[Channel::Email, Channel::Webhook, Channel::Sms, Channel::Console]
             }
             Mode::Answers => {

@@ -228,7 +228,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
             .map(|channel| (*channel, provider(&town, machine, &life, &world, *channel)))
             .collect(),
     });
-    let (notify_loop, notify) = Loop::with_replica(
+    let (mut notify_loop, notify) = Loop::with_replica(
         Notify::new(sender, incidents_bell.clone(), epoch).with_peers(DEFER_FOR),
         world.clone(),
         Settings { append_interval: Duration::from_millis(1), sharing: company, ..Settings::default() },
@@ -236,6 +236,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         Box::new(NoCrashMarker),
         notify_state,
     );
+    notify_loop.migrate_after(&incidents);
     let view = StageHandles { incidents: incidents.clone(), notify: notify.clone() };
     town.machine(machine, |at| {
         if let Some(life) = &mut at.process {
@@ -288,7 +289,7 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         |job| Box::new(ObservedJob { job, town: Arc::clone(&town), process: world.process }) as Box<dyn Job>;
     let jobs = match town.plan.mode {
         Mode::Overload => jobs.into_iter().map(watch).collect(),
-        Mode::Safety | Mode::Liveness | Mode::Answers | Mode::Senders => jobs,
+        Mode::Safety | Mode::Liveness | Mode::Answers | Mode::Senders | Mode::Upgrade => jobs,
     };
     parts.push(TaskKind::Work, async {
         pacer.run(jobs).await;
@@ -301,6 +302,11 @@ async fn run_process(town: Arc<SimulationRun>, machine: usize, life: Process, id
         Ok(())
     });
     let asking = CommandIntake::new(door_parts.clone(), commands, of_commands);
+    let (migrating, stop) = (asking.clone(), life.stop.clone());
+    parts.push(TaskKind::Work, async move {
+        stop.run_until_cancelled(migrating.migrate_legacy_data()).await;
+        Ok(())
+    });
     let translated = EventIntake::new(door_parts, events, of_events, limits);
     let door = Door {
         events: ingest::router(translated.clone()),

@@ -145,7 +145,9 @@ async fn deliver(
             responders::on_message(&town, &chance, channel, &message);
             let receipt = match town.plan.mode {
                 Mode::Answers => people::on_message(&town, &chance, channel, &message),
-                Mode::Safety | Mode::Liveness | Mode::Overload | Mode::Senders => "taken".to_owned(),
+                Mode::Safety | Mode::Liveness | Mode::Overload | Mode::Senders | Mode::Upgrade => {
+                    "taken".to_owned()
+                }
             };
             if kind == 3 {
                 say("took, but its answer is lost:");

@@ -171,7 +171,7 @@ fn absence_silence_turns_and_holds_are_reasons() {
 #[test]
 fn messages_that_wait_say_until_when_and_why() {
     // The second incident is the service's next one for ann.
-    let (world, _) = run("format 4; 0m trigger db; 10s trigger web; 11s");
+    let (world, _) = run("0m trigger db; 10s trigger web; 11s");
     let notify = notify_state(&world);
     let incident = world.state.incidents.values().nth(1).unwrap();
     let told = explain(&world.state, &notify, incident, world.now);
@@ -181,7 +181,7 @@ fn messages_that_wait_say_until_when_and_why() {
 #[test]
 fn a_message_that_did_not_arrive_reached_nobody() {
     check(
-        "format 4; policy ann 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1",
+        "policy ann 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1",
         "ann paged: 0m level 1; 1m Email sent; 2m Email undelivered",
     );
 }

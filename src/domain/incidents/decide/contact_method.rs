@@ -15,7 +15,7 @@ use crate::notice::Notice;
 use crate::recipient::Recipient;
 use crate::team_channel::TeamChannel;
 use crate::user::Channel;
-use crate::user::{CONTACT_HEALTH_FORMAT, ContactHealth, ContactMethod};
+use crate::user::{ContactHealth, ContactMethod};
 
 /// The same result is recorded again only after this time, so that pages do not double the journal.
 const RECORD_EVERY: Duration = Duration::from_secs(3600);
@@ -37,11 +37,11 @@ pub(super) fn record_outcome(
     outcome: &NotifyOutcome,
     recorded: Recorded,
 ) {
-    let (now, format) = (draft.now, draft.state.format);
+    let now = draft.now;
     match recipient {
         Recipient::User(user) => {
             let method = draft.state.users.get(&user).and_then(|user| user.contact_method(id));
-            let Some(method) = method.filter(|_| format >= CONTACT_HEALTH_FORMAT) else { return };
+            let Some(method) = method else { return };
             if let Some(health) = changed(&method.health, outcome, recorded, now) {
                 // Browsers end subscriptions without a word to their users.
                 let is_told =

@@ -10,7 +10,6 @@ use super::draft::Draft;
 use super::{escalation, event};
 use crate::command::{CommandResult, Rejection};
 use crate::event::{DedupKey, ellipsis};
-use crate::format::LINKS_FORMAT;
 use crate::id::{IncidentNumber, UserId};
 use crate::incident::{Agent, EscalateReason};
 use crate::incidents::fact::{Cause, Fact};
@@ -47,10 +46,8 @@ pub(super) fn start_epoch(draft: &mut Draft) {
         let epoch = account.epoch + 1;
         draft.emit(Fact::EpochStarted { epoch, at: draft.now });
         // Links name incidents by numbers, which are given out again. Later than the last revocation, whatever the clock says.
-        if draft.state.format >= LINKS_FORMAT {
-            let at = draft.now.max(draft.state.links_revoked_at.plus(Duration::from_secs(1)));
-            draft.emit(Fact::LinksRevoked { at });
-        }
+        let at = draft.now.max(draft.state.links_revoked_at.plus(Duration::from_secs(1)));
+        draft.emit(Fact::LinksRevoked { at });
     }
 }
 

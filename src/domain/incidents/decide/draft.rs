@@ -7,7 +7,7 @@ use pd_base::time::Timestamp;
 
 use super::Decision;
 use crate::event::{Event, EventAddress, ellipsis};
-use crate::format::{CONVERSATIONS, SENDER_ORDER};
+use crate::format;
 use crate::forward::events::queued_by;
 use crate::id::UserId;
 use crate::id::{IncidentNumber, IntegrationId, ObjectId};
@@ -54,8 +54,9 @@ impl Savepoint {
 }
 
 impl Draft {
+    /// Starts a decision. Legacy data is migrated first, so no rule has to handle it.
     pub(super) fn new(state: &State, now: Timestamp) -> Self {
-        Self {
+        let mut draft = Self {
             now,
             state: state.clone(),
             facts: Vec::new(),
@@ -63,7 +64,11 @@ impl Draft {
             repeats: BTreeMap::new(),
             rule_counts: BTreeMap::new(),
             unapplied: BTreeMap::new(),
+        };
+        if state.needs_migration() {
+            draft.emit(Fact::FormatEnabled { format: format::PREVIOUS, at: now });
         }
+        draft
     }
 
     pub(super) fn finish(self) -> Decision {
@@ -77,10 +82,8 @@ impl Draft {
 
     /// Records a fact and applies it to the state, after what is forwarded because of it.
     pub(super) fn emit(&mut self, fact: Fact) {
-        if self.state.format >= CONVERSATIONS {
-            for (forwards, event) in queued_by(&self.state, &fact) {
-                self.emit(Fact::ForwardQueued { forwards, event });
-            }
+        for (forwards, event) in queued_by(&self.state, &fact) {
+            self.emit(Fact::ForwardQueued { forwards, event });
         }
         evolve(&mut self.state, &fact);
         self.facts.push(fact);
@@ -176,7 +179,7 @@ impl Draft {
     /// Records why an event has no effect.
     pub(super) fn leave_unapplied(&mut self, integration: IntegrationId, event: &Event, reason: Reason) {
         let given = event.directions.as_deref();
-        if self.state.format < SENDER_ORDER || given.is_some_and(|it| it.is_implied) {
+        if given.is_some_and(|it| it.is_implied) {
             return;
         }
         let list = self.unapplied.entry((integration, (&reason).into())).or_default();

@@ -165,7 +165,7 @@ fn note_assumptions(draft: &mut Draft, number: IncidentNumber, integration: Inte
 /// Whether this is a retry of an event that was accepted: the response was lost, and the alert may have been resolved
 /// since. Remembers a new event.
 fn is_retry(draft: &mut Draft, event: &Event) -> bool {
-    let Some(sent_as) = event.sent_as.filter(|_| draft.state.format >= 2) else { return false };
+    let Some(sent_as) = event.sent_as else { return false };
     let taken = draft.state.seen_events.contains(&sent_as);
     if !taken {
         draft.emit(Fact::EventTaken { sent_as, at: draft.now });

@@ -7,7 +7,6 @@ use pd_base::time::Timestamp;
 
 use super::draft::Draft;
 use super::page;
-use crate::format::DAILY_LIFE;
 use crate::handoff::HandoffNote;
 use crate::id::{ScheduleId, UserId};
 use crate::incidents::fact::Fact;
@@ -17,8 +16,7 @@ use crate::policy::Target;
 
 /// Whether the next handoff has a summary, as things stand. Only then must it be watched for.
 pub(super) fn is_expected(state: &State, schedule: ScheduleId) -> bool {
-    state.format >= DAILY_LIFE
-        && (waiting_note(state, schedule).is_some() || has_open_incidents(state, schedule))
+    waiting_note(state, schedule).is_some() || has_open_incidents(state, schedule)
 }
 
 /// The schedules that are not watched, and have got something to hand over by the facts so far.

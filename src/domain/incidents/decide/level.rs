@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use pd_base::time::Timestamp;
 
 use super::escalation::unreachable_reason;
-use crate::format::DAILY_LIFE;
 use crate::id::UserId;
 use crate::incidents::state::State;
 use crate::policy::{EscalationPolicy, EscalationRule, Strategy, Target};
@@ -36,7 +35,7 @@ impl Away {
         unreached: &[UserId],
         now: Timestamp,
     ) -> Self {
-        if state.absences.is_empty() || state.format < DAILY_LIFE {
+        if state.absences.is_empty() {
             return Self::Paged;
         }
         let mut present =
@@ -85,8 +84,9 @@ pub(super) fn on_call(state: &State, rule: &EscalationRule, now: Timestamp) -> V
 /// When other users may be on call for a level, after `now`; `None`: never.
 pub(super) fn next_change(state: &State, rule: &EscalationRule, now: Timestamp) -> Option<Timestamp> {
     let change = |target: &Target| match target {
-        Target::User(user) => Some(state.absences.around(*user, now).1.end)
-            .filter(|end| *end < Timestamp::MAX && state.format >= DAILY_LIFE),
+        Target::User(user) => {
+            Some(state.absences.around(*user, now).1.end).filter(|end| *end < Timestamp::MAX)
+        }
         Target::Schedule(id) => state.resolve_schedule(state.schedules.get(id)?).next_change(now),
     };
     rule.targets.iter().filter_map(change).min()

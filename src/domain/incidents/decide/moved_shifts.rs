@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::draft::Draft;
 use super::{page, shifts};
-use crate::format::DAILY_LIFE;
 use crate::id::{ScheduleId, UserId};
 use crate::incidents::moved_shifts::moved_shifts;
 use crate::incidents::state::State;
@@ -18,7 +17,7 @@ const SOON: Duration = Duration::from_hours(12);
 pub(super) fn tell(draft: &mut Draft, before: &State, by: Option<UserId>) {
     let is_same =
         before.schedules.ptr_eq(&draft.state.schedules) && before.absences.ptr_eq(&draft.state.absences);
-    if is_same || draft.state.format < DAILY_LIFE {
+    if is_same {
         return;
     }
     let mut notices = Vec::new();

@@ -7,7 +7,6 @@ use pd_base::mutants::{self, Mutant};
 
 use super::draft::Draft;
 use crate::event::{DedupKey, Event, EventAction};
-use crate::format::SENDER_ORDER;
 use crate::id::IntegrationId;
 use crate::incident::AlertPosition;
 use crate::incidents::fact::Fact;
@@ -19,7 +18,7 @@ pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);
 /// Compares the event with the latest one of its key, and remembers it if it is the latest now.
 pub(super) fn place(draft: &mut Draft, integration: IntegrationId, event: &Event) -> Position {
     let given = event.directions.as_ref().and_then(|it| it.order);
-    let is_usable = draft.state.format >= SENDER_ORDER && event.action != EventAction::Acknowledge;
+    let is_usable = event.action != EventAction::Acknowledge;
     let Some(order) = given.filter(|it| is_usable && it.is_plausible(event.accepted_at)) else {
         return Position::Unknown;
     };

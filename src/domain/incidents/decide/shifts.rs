@@ -9,7 +9,6 @@ use pd_base::time::Timestamp;
 
 use super::draft::Draft;
 use super::{handoff, page};
-use crate::format::DAILY_LIFE;
 use crate::id::{ContactMethodId, ObjectId, ScheduleId, UserId};
 use crate::incidents::fact::Fact;
 use crate::incidents::state::State;
@@ -18,7 +17,7 @@ use crate::policy::EscalationPolicy;
 use crate::purpose::Purpose;
 use crate::schedule::{ResolvedSchedule, Schedule, Span};
 use crate::shift_notice::{Announcement, Interest, ShiftNotice, ShiftNoticeKind, ShiftTest, ShiftWatch};
-use crate::user::{NOTICES_FORMAT, Occasion, Urgency};
+use crate::user::{Occasion, Urgency};
 
 /// Maximum number of schedules that one decision checks. The others are due for the next one.
 const CHECKS_MAX: usize = 64;
@@ -33,9 +32,6 @@ const OVERLAP: Duration = Duration::from_secs(2);
 type Interests = BTreeMap<Interest, Vec<ContactMethodId>>;
 
 pub(super) fn decide(draft: &mut Draft, before: &State) {
-    if draft.state.format < NOTICES_FORMAT {
-        return;
-    }
     let now = draft.now;
     for id in &affected(before, &draft.state) | &handoff::newly_expected(draft) {
         let state = &draft.state;
@@ -166,7 +162,7 @@ fn check(draft: &mut Draft, id: ScheduleId) {
     };
     let schedule = state.resolve_schedule(schedule);
     let mut advances: BTreeSet<Duration> = interests.keys().map(|interest| interest.advance).collect();
-    advances.extend((state.format >= DAILY_LIFE).then_some(Duration::ZERO));
+    advances.insert(Duration::ZERO);
     let start = old.checked_at.minus(OVERLAP).max(now.minus(LATE_MAX));
     let handoffs = handoffs(&schedule, start, now.plus(advances.last().copied().unwrap_or_default()));
 
@@ -199,7 +195,6 @@ fn check(draft: &mut Draft, id: ScheduleId) {
         }
     }
     if let Some(&Handoff { at, to: Some(user), .. }) = handoffs.iter().rfind(|it| it.at <= now)
-        && state.format >= DAILY_LIFE
         && watch.handed_over_at < Some(at)
     {
         watch.handed_over_at = Some(at);

@@ -17,7 +17,7 @@ use super::fact::Fact;
 use super::state::{Account, CommandRecord, Door, Quarantined, State};
 use crate::action::LastActor;
 use crate::answer::conversation::Conversations;
-use crate::format::CONVERSATIONS;
+use crate::format::legacy;
 use crate::heartbeat::Health;
 use crate::incident::{Agent, Escalation, LogEntryKind, PageState, Status};
 use crate::schedule::Schedule;
@@ -29,6 +29,7 @@ use index_keys::change;
 use timeline::{replace, write, write_own};
 
 pub(super) use config::{index_integration, set_calendar, set_shift_watch};
+pub(crate) use forward::enqueue_forward;
 pub(super) use index_keys::insert_incident;
 pub use intake::{
     CLOSES_KEPT_FOR, CLOSES_MAX, COMMAND_RESULTS_KEPT_FOR, COMMAND_RESULTS_MAX, QUARANTINE_MAX,
@@ -41,7 +42,7 @@ pub use timeline::TIMELINE_MAX;
 
 /// Applies one fact and updates every index. Must be deterministic: times, users and ids come from the fact.
 pub fn evolve(state: &mut State, fact: &Fact) {
-    forward::enqueue_implied(state, fact);
+    legacy::before_incidents_fact(state, fact);
     match *fact {
         Fact::Founded { id_key, at, fallback_user } => {
             state.account.get_or_insert(Account { id_key, founded_at: at, fallback_user, epoch: 0 });
@@ -56,13 +57,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             state.conversations =
                 Conversations { answers: state.conversations.answers.clone(), ..Conversations::default() };
         }
-        Fact::FormatEnabled { format, at: _ } => {
-            if state.format < CONVERSATIONS && format >= CONVERSATIONS {
-                // Messages from before the switch can still be answered.
-                state.conversations = Conversations::from_timelines(state);
-            }
-            state.format = format;
-        }
+        Fact::FormatEnabled { format, at: _ } => state.format = format,
         Fact::MessageNoted(ref note) => state.conversations.note(note),
         Fact::MessageUndelivered { user, contact_method, ref receipt } => {
             state.conversations.mark_undelivered(user, contact_method, receipt);
@@ -71,7 +66,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::PollChanged { ref provider, ref poll } => {
             _ = state.polls.insert(Arc::clone(provider), poll.clone())
         }
-        Fact::ForwardQueued { ref forwards, ref event } => forward::enqueue(state, forwards, event),
+        Fact::ForwardQueued { ref forwards, ref event } => enqueue_forward(state, forwards, event),
         Fact::ActivityRecorded(ref activity) => state.ledger.add(activity),
         Fact::CoverRequestSet(ref request) => {
             _ = state.cover_requests.insert(request.number, Arc::clone(request))

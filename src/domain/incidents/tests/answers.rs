@@ -34,7 +34,7 @@ fn incident(world: &World, number: u64) -> &Incident {
 
 #[test]
 fn an_answer_does_what_the_user_could_do_and_says_by_which_contact_method() {
-    let (mut world, _) = run("format 4; 0m trigger db; 0m trigger web; 1m ann ack 2");
+    let (mut world, _) = run("0m trigger db; 0m trigger web; 1m ann ack 2");
     let ask = answer(&world, "ann", &[1, 2], acknowledge(&[1, 2]));
     assert_eq!(world.submit(Some("ann"), ask.clone()), CommandResult::Done(CommandOutput::Changed));
     assert_eq!(world.submit(Some("ann"), ask), CommandResult::Done(CommandOutput::Unchanged));
@@ -55,7 +55,7 @@ fn an_answer_does_what_the_user_could_do_and_says_by_which_contact_method() {
 
 #[test]
 fn an_answer_proves_only_its_own_contact_method_and_incidents() {
-    let (mut world, _) = run("format 4; 0m trigger db; 0m trigger web");
+    let (mut world, _) = run("0m trigger db; 0m trigger web");
     let of_bob = answer(&world, "bob", &[1], acknowledge(&[1]));
     assert_rejected(&mut world, of_bob, "contact method");
     for operation in [
@@ -72,15 +72,12 @@ fn an_answer_proves_only_its_own_contact_method_and_incidents() {
         let ask = answer(&world, "ann", &[1], operation);
         assert_rejected(&mut world, ask, "cannot be answered so");
     }
-    let (mut world, _) = run("0m trigger db");
-    let ask = answer(&world, "ann", &[1], acknowledge(&[1]));
-    assert_rejected(&mut world, ask, "format 1");
 }
 
 #[test]
 fn a_message_that_did_not_arrive_counts_as_not_sent() {
     check(
-        "format 4; policy ann 30m / bob 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1; 2m undelivered 1; \
+        "policy ann 30m / bob 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1; 2m undelivered 1; \
          3m page 1 failed; 4m page 2 reached",
         "0m: #1 opened, #1 level 1 ann, page ann
          2m: #1 did not reach ann
@@ -88,20 +85,20 @@ fn a_message_that_did_not_arrive_counts_as_not_sent() {
     );
     // Another contact method reached the user meanwhile.
     check(
-        "format 4; policy ann 30m / bob 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1; 3m page 1 reached; 29m",
+        "policy ann 30m / bob 30m; 0m trigger db; 1m page 1 reached; 2m undelivered 1; 3m page 1 reached; 29m",
         "0m: #1 opened, #1 level 1 ann, page ann
          2m: #1 did not reach ann",
     );
     // The other user of the level was reached.
     check(
-        "format 4; policy ann,cid 30m / bob 30m; 0m trigger db; 1m page 1 reached; 1m page 2 reached; 2m undelivered 1; \
+        "policy ann,cid 30m / bob 30m; 0m trigger db; 1m page 1 reached; 1m page 2 reached; 2m undelivered 1; \
          3m page 1 failed",
         "0m: #1 opened, #1 level 1 ann+cid, page ann, page cid
          2m: #1 did not reach ann",
     );
     // The first level seemed to be reached, and the second one was not.
     check(
-        "format 4; policy ann 5m / bob 5m; 0m trigger db; 1m page 1 reached; 4m undelivered 1; 6m page 2 failed",
+        "policy ann 5m / bob 5m; 0m trigger db; 1m page 1 reached; 4m undelivered 1; 6m page 2 failed",
         "0m: #1 opened, #1 level 1 ann, page ann
          4m: #1 did not reach ann
          5m: #1 level 2 bob, page bob
@@ -109,7 +106,7 @@ fn a_message_that_did_not_arrive_counts_as_not_sent() {
     );
     // Nobody else is left, and the last resort was not needed before.
     check(
-        "format 4; policy ann 5m; 0m trigger db; 1m page 1 reached; 6m undelivered 1; 7m page 1 failed; 8m page 2 failed",
+        "policy ann 5m; 0m trigger db; 1m page 1 reached; 6m undelivered 1; 7m page 1 failed; 8m page 2 failed",
         "0m: #1 opened, #1 level 1 ann, page ann
          5m: #1 exhausted
          6m: #1 did not reach ann
@@ -120,7 +117,7 @@ fn a_message_that_did_not_arrive_counts_as_not_sent() {
 
 #[test]
 fn reports_about_what_is_acknowledged_are_only_recorded() {
-    let (world, told) = run("format 4; 0m trigger db; 1m page 1 reached; 2m ann ack 1; 3m undelivered 1");
+    let (world, told) = run("0m trigger db; 1m page 1 reached; 2m ann ack 1; 3m undelivered 1");
     assert!(!told.contains("did not reach"), "{told}");
     let last = incident(&world, 1).timeline.last().unwrap();
     let is_undelivered =
@@ -137,8 +134,8 @@ fn contact_methods_keep_what_came_of_their_latest_messages() {
     };
     let (world, _) = run("0m trigger db; 1m page 1 reached");
     assert_eq!(health(&world), (false, false, None), "older formats do not have it");
-    let (world, _) = run("format 4; 0m trigger db; 1m page 1 reached");
+    let (world, _) = run("0m trigger db; 1m page 1 reached");
     assert_eq!(health(&world), (true, false, None));
-    let (world, _) = run("format 4; 0m trigger db; 1m page 1 reached; 2m undelivered 1");
+    let (world, _) = run("0m trigger db; 1m page 1 reached; 2m undelivered 1");
     assert_eq!(health(&world), (true, true, Some("no such number".to_owned())));
 }

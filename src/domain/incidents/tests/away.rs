@@ -17,21 +17,20 @@ fn no_level_pages_who_is_away_while_somebody_else_is_there() {
         ),
         ("schedule ops ann 10h; policy @ops,cid 30m", "1m: #1 opened, #1 level 1 cid, page cid"),
     ] {
-        check(&format!("format 6; away ann 0m 5h; {story}; 1m trigger db; 2m"), expected);
+        check(&format!("away ann 0m 5h; {story}; 1m trigger db; 2m"), expected);
     }
 }
 
 #[test]
 fn in_doubt_they_are_paged() {
     for (story, expected) in [
-        ("format 6; policy ann 30m", "ann, page ann"),
-        ("format 6; away bob 0m 5h; policy ann 30m / bob 30m", "ann, page ann"),
-        ("format 6; silent bob; policy ann 30m / bob 30m", "ann, page ann"),
+        ("policy ann 30m", "ann, page ann"),
+        ("away bob 0m 5h; policy ann 30m / bob 30m", "ann, page ann"),
+        ("silent bob; policy ann 30m / bob 30m", "ann, page ann"),
         (
-            "format 6; schedule ops bob 10h; override ops ann 0m 1h; policy @ops 30m / cid 30m",
+            "schedule ops bob 10h; override ops ann 0m 1h; policy @ops 30m / cid 30m",
             "ann (ann by override of ops), page ann",
         ),
-        ("format 5; policy ann 30m / bob 30m", "ann, page ann"),
     ] {
         check(
             &format!("away ann 0m 5h; {story}; 1m trigger db; 2m"),
@@ -43,7 +42,7 @@ fn in_doubt_they_are_paged() {
 #[test]
 fn they_are_paged_once_all_others_have_turned_out_to_be_unreachable() {
     check(
-        "format 6; away ann 0m 5h; policy ann,bob 30m; 1m trigger db; 2m page 1 failed; 3m",
+        "away ann 0m 5h; policy ann,bob 30m; 1m trigger db; 2m page 1 failed; 3m",
         "1m: #1 opened, #1 level 1 bob, page bob
          2m: #1 level 1: EveryMessageFailed, #1 level 1 ann+bob, page ann, page bob",
     );
@@ -51,8 +50,7 @@ fn they_are_paged_once_all_others_have_turned_out_to_be_unreachable() {
 
 #[test]
 fn going_away_ends_ones_overrides_and_tells_the_stand_ins_but_not_oneself() {
-    let mut world =
-        run("format 6; schedule ops ann,bob,cid 10h; override ops ann 12h 18h; policy @ops 30m").0;
+    let mut world = run("schedule ops ann,bob,cid 10h; override ops ann 12h 18h; policy @ops 30m").0;
     let user = world.user("ann");
     world.take_notices();
     world.accepts(Some("ann"), Operation::GoAway { user, span: hours(5, 15) });
@@ -76,7 +74,7 @@ fn a_stand_in_with_more_than_a_week_in_a_row_is_found() {
     for (turn, away, expected) in
         [("168h", hours(0, 168), vec![hours(0, 336)]), ("24h", hours(0, 24), Vec::new())]
     {
-        let mut world = run(&format!("format 6; schedule ops ann,bob,cid {turn}; policy @ops 30m")).0;
+        let mut world = run(&format!("schedule ops ann,bob,cid {turn}; policy @ops 30m")).0;
         let before = world.state.clone();
         world.accepts(None, Operation::GoAway { user: world.user("ann"), span: away });
         let (id, moves) = moved_shifts(&before, &world.state, world.now).remove(0);

@@ -29,7 +29,6 @@ struct Installation {
 impl Installation {
     fn new() -> Self {
         let mut world = World::new();
-        world.submit(None, Operation::EnableFormat { format: 4 });
         let ann = world.user("ann");
         world.drop_contacts("ann");
         for (channel, delay) in [(Channel::Sms, 0), (Channel::Phone, 600)] {

@@ -308,7 +308,8 @@ fn a_restore_starts_an_epoch_and_page_ids_anew() {
 fn a_format_is_switched_to_once_and_never_back() {
     let mut world = World::new();
     let records = |state: &State| serde_json::to_string(&snapshot::records(state).next()).unwrap();
-    assert!(records(&world.state).contains("Account"), "older releases read this snapshot");
+    assert_eq!(world.state.format, format::NEWEST, "a new installation");
+    world.state.format = format::PREVIOUS;
     let newest = format::NEWEST;
     assert_rejected(&mut world, Operation::EnableFormat { format: newest + 1 }, "formats up to");
     for (format, expected) in [
@@ -326,6 +327,19 @@ fn a_format_is_switched_to_once_and_never_back() {
     assert_eq!(world.state.format, newest);
     assert_eq!(records(&world.state), format!(r#"{{"Format":{newest}}}"#));
     assert_eq!(snapshot::restore(snapshot::records(&world.state)).format, newest);
+}
+
+#[test]
+fn legacy_data_is_migrated_before_the_first_decision() {
+    for legacy in 0..format::PREVIOUS {
+        let mut world = World::new();
+        world.state.format = legacy;
+        let event = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
+        let facts = world.decide(&[event]);
+        assert_eq!(facts[0], Fact::FormatEnabled { format: format::PREVIOUS, at: world.now });
+        assert_eq!(world.state.open_alerts.len(), 1);
+        assert_eq!(world.decide(&[]), [], "the newest format waits for `pd store upgrade`");
+    }
 }
 
 #[test]

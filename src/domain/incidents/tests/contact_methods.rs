@@ -6,12 +6,11 @@ use std::time::Duration;
 use super::commands::{assert_done, assert_rejected};
 use super::world::{World, sealed};
 use crate::answer::consent::{Consent, ConsentChange};
-use crate::answer::conversation::{About, Conversations, Delivery, SentMessage};
+use crate::answer::conversation::{About, Delivery, SentMessage};
 use crate::answer::plan::plan;
 use crate::answer::{Address, Answer, Effect, Said, Writer};
 use crate::command::{ContactMethodChange, IncidentChange, NewContactMethod, Operation, StatusChange};
 use crate::event::EventAction;
-use crate::format::CONVERSATIONS;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{NotifyOutcome, PageId};
 use crate::incidents::fact::{Fact, UserPaged};
@@ -20,12 +19,9 @@ use crate::notify::{self, NotificationId};
 use crate::purpose::Purpose;
 use crate::user::{Channel, ContactHealth, Urgency};
 
-/// With the format that has these facts.
 fn world() -> (World, UserId) {
-    let mut world = World::new();
+    let world = World::new();
     let ann = world.user("ann");
-    assert_rejected(&mut world, Operation::TestContactMethods { user: ann }, "run `pd store upgrade`");
-    world.submit(None, Operation::EnableFormat { format: 4 });
     (world, ann)
 }
 
@@ -120,17 +116,13 @@ fn the_answer_to_a_test_is_recorded_and_acknowledges_no_earlier_page() {
     let (mut world, ann) = world();
     let sms = add(&mut world, "eve", Channel::Sms, "+49170");
     let tested = || Operation::Answer { contact_method: sms, incidents: Vec::new(), operations: Vec::new() };
-    world.submit(Some("ann"), tested());
-    assert_eq!(health(&world, sms).test_answered_at, None, "earlier releases do not know the field");
-    world.submit(None, Operation::EnableFormat { format: CONVERSATIONS });
     let event = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     world.decide(&[event]);
 
-    let mut sent = Conversations::default();
     for about in [About::Incidents { asks: vec![IncidentNumber::new(1)], informs: Vec::new() }, About::Test] {
         world.now = world.now.plus(Duration::from_secs(1));
         let (channel, at, delivery) = (Channel::Sms, world.now, Delivery::Accepted("r".into()));
-        sent.add_message(
+        world.state.conversations.add_message(
             ann,
             Arc::new(SentMessage { id: None, channel, contact_method: sms, at, about, delivery }),
         );
@@ -140,7 +132,7 @@ fn the_answer_to_a_test_is_recorded_and_acknowledges_no_earlier_page() {
         let address = Address { channel: Channel::Sms, fingerprints, country_code: None };
         let from = Writer::Address { address, reply_to: None };
         let answer = Answer { id: None, from, written_at: world.now, said: Said::Text("4".into()) };
-        plan(&world.state, &sent, &answer, world.now).result.effect
+        plan(&world.state, &answer, world.now).result.effect
     };
     assert_eq!(effect_of_4(&world), Effect::Tested);
     world.submit(Some("ann"), tested());
@@ -195,8 +187,6 @@ fn a_stop_marks_the_telephone_and_is_told_once_by_the_other_methods() {
         address: Address { channel: Channel::Sms, fingerprints: vec!["+49170".into()], country_code: None },
         change: ConsentChange { at: start.plus(Duration::from_secs(second)), consent },
     };
-    assert_rejected(&mut world, text(0, Withdrawn), "run `pd store upgrade`");
-    world.submit(None, Operation::EnableFormat { format: 6 });
     // Polling reads the earlier texts again.
     for (second, consent, is_blocked, notices) in [
         (0, Given, false, 0),

@@ -16,7 +16,6 @@ use crate::command::{
     CommandOutput, CommandResult, NewContactMethod, NotificationRuleFields, Operation, UserChange,
 };
 use crate::event::EventAction;
-use crate::format::NEWEST;
 use crate::id::{ContactMethodId, IncidentNumber};
 use crate::incident::Status;
 use crate::incidents::input::Input;
@@ -44,9 +43,8 @@ struct Story {
 }
 
 impl Story {
-    fn new(format: u16) -> Self {
+    fn new() -> Self {
         let mut world = World::new();
-        world.submit(None, Operation::EnableFormat { format });
         for name in ["ann", "cid"] {
             world.drop_contacts(name);
             add_telephone(&mut world, name, name);
@@ -153,7 +151,12 @@ impl Story {
             "killed" => self.outcome = None,
             "refused" => self.outcome = Some(AttemptOutcome::Permanent { reason: "no".into() }),
             "restore" => _ = self.world.decide(&[Input::Restored]),
-            "upgrade" => _ = self.world.submit(None, Operation::EnableFormat { format: NEWEST }),
+            // Puts the state back to what format 5 stored; the next decision migrates it.
+            "legacy" => {
+                self.world.state.format = 5;
+                self.world.state.conversations = Default::default();
+                self.token.iter_mut().for_each(|token| token.epoch = None);
+            }
             "test" => {
                 _ = self.world.submit(None, Operation::TestContactMethods { user: self.world.user("ann") })
             }
@@ -207,8 +210,8 @@ impl Story {
         self.settle();
     }
 
-    fn run(format: u16, steps: &str) -> Self {
-        let mut story = Self::new(format);
+    fn run(steps: &str) -> Self {
+        let mut story = Self::new();
         steps.split("; ").for_each(|step| story.step(step));
         let state = &story.world.state;
         assert_eq!(snapshot::restore(snapshot::records(state)), *state, "{steps}");
@@ -258,7 +261,7 @@ fn show(result: &AnswerResult) -> String {
 
 #[track_caller]
 fn check(cases: &[(&str, &str)]) {
-    let results = cases.iter().map(|(steps, expected)| (steps, Story::run(NEWEST, steps).result(), expected));
+    let results = cases.iter().map(|(steps, expected)| (steps, Story::run(steps).result(), expected));
     let wrong: Vec<_> = results.filter(|(_, result, expected)| result != *expected).collect();
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
@@ -289,7 +292,7 @@ fn an_answer_is_decided_once() {
         ("page a; eve: 4; again", "Stranger; Repeated = t"),
     ]);
     let flood = vec!["ann: hello; wait 1"; KEPT_MAX].join("; ");
-    let story = Story::run(NEWEST, &format!("page a; page b; ann: 4; wait 1; {flood}; again"));
+    let story = Story::run(&format!("page a; page b; ann: 4; wait 1; {flood}; again"));
     assert!(story.result().ends_with(" = ta"), "also after its record has been displaced");
 }
 
@@ -309,7 +312,7 @@ fn it_means_the_message_or_the_incidents_that_it_names_or_else_the_latest_with_s
         ("page a; page b; ann: ok I will look, but resolve #1 first", "which? [#2, #1] = tt"),
         ("page a; ann: 8; ann: 8", "[Escalated] [#1]; [] [#1] = t"),
     ]);
-    let story = Story::run(NEWEST, "storm 300; ann: ack all");
+    let story = Story::run("storm 300; ann: ack all");
     assert_eq!(story.told, ["[Acknowledged] [#1, #2, #3, #4, #5]+295"]);
     assert_eq!(story.world.state.waiting_for(story.world.user("ann")).count(), 0);
 }
@@ -365,14 +368,14 @@ fn nothing_from_before_a_restore_is_answered() {
             "[Acknowledged] [#2]; [Resolved] [#2] = tr",
         ),
     ]);
-    let story = Story::run(5, "page a; token 1; restore; upgrade; mail ack");
+    let story = Story::run("page a; token 1; legacy; restore; mail ack");
     assert_eq!(story.result(), "Expired = t", "a token without an epoch");
     assert!(story.world.state.links_revoked_at > Timestamp::EPOCH, "links that only show, too");
 }
 
 #[test]
 fn messages_from_before_the_switch_of_the_format_can_be_answered() {
-    let story = Story::run(5, "page a; page b; token 1; upgrade; ann: 4; mail resolve");
+    let story = Story::run("page a; page b; token 1; legacy; ann: 4; mail resolve");
     assert_eq!(story.result(), "[Acknowledged] [#2]; [Resolved] [#1] = ra");
 }
 
@@ -384,7 +387,7 @@ fn tests_mails_and_shared_telephones() {
         ("page a; token 1; mail I am on it", "[Noted] [#1] = t"),
         ("page a; token 1; mail ack - on it", "[Acknowledged, Noted] [#1] = a"),
     ]);
-    let story = Story::run(NEWEST, "shared; page a; wait 1800; wait 5; ann: 4");
+    let story = Story::run("shared; page a; wait 1800; wait 5; ann: 4");
     let incident = story.world.state.incidents.values().next().unwrap();
     assert_eq!(incident.status_changed_by.user(), Some(story.world.user("bob")), "he got the latest message");
 }
@@ -392,12 +395,12 @@ fn tests_mails_and_shared_telephones() {
 #[test]
 fn a_telephone_that_answers_each_text_gets_a_few_replies() {
     let replies = |steps: &str, text: &str| {
-        let story = Story::run(NEWEST, &format!("{steps}; {}", vec![text; 40].join("; ")));
+        let story = Story::run(&format!("{steps}; {}", vec![text; 40].join("; ")));
         story.told.iter().filter(|told| *told != "Withheld").count()
     };
     assert_eq!(replies("page a", "ann: I am driving"), FRUITLESS_MAX);
     assert_eq!(replies("page a", "ann: OK, I am driving"), 1 + FRUITLESS_MAX);
     assert_eq!(replies("page a", "eve: 4"), FRUITLESS_MAX);
-    let story = Story::run(NEWEST, &format!("page a; {}; ann: 4", ["ann: what?"; 9].join("; ")));
+    let story = Story::run(&format!("page a; {}; ann: 4", ["ann: what?"; 9].join("; ")));
     assert_eq!(story.told.last().unwrap(), "[Acknowledged] [#1]");
 }

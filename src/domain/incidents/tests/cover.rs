@@ -12,7 +12,7 @@ use crate::schedule::changes::NewOverride;
 const ACCEPT: Operation = Operation::AcceptCover { number: 1 };
 
 fn team(more: &str) -> World {
-    let mut world = run(&format!("format 6; schedule ops ann,bob,cid 10h; policy @ops 30m; {more}")).0;
+    let mut world = run(&format!("schedule ops ann,bob,cid 10h; policy @ops 30m; {more}")).0;
     world.take_notices();
     world
 }
@@ -71,7 +71,7 @@ fn a_request_that_is_withdrawn_or_over_gives_nothing() {
 #[test]
 fn a_handoff_has_a_message_only_if_something_is_open() {
     check(
-        "format 6; schedule ops ann,bob 1h; policy @ops 30m; 70m trigger db; 71m bob ack 1; 150m resolve db; 5h",
+        "schedule ops ann,bob 1h; policy @ops 30m; 70m trigger db; 71m bob ack 1; 150m resolve db; 5h",
         "70m: #1 opened, #1 level 1 bob (bob by ops), page bob
          71m: #1 acknowledged
          120m: handoff to ann

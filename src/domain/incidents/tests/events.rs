@@ -7,7 +7,6 @@ use super::script::{run, since_start};
 use super::world::{START, World, sealed};
 use crate::command::Operation;
 use crate::event::EventAction;
-use crate::format;
 use crate::id::{ObjectId, ServiceId, TeamId};
 use crate::incident_event::{EventType, IncidentEvent};
 use crate::incidents::evolve::evolve;
@@ -130,7 +129,6 @@ fn published(facts: &[Fact]) -> Vec<(Vec<ObjectId>, Vec<Purpose>)> {
 #[test]
 fn a_subscription_gets_the_events_that_it_chose_of_its_service_or_team() {
     let mut world = World::new();
-    world.state.format = format::NEWEST;
     let team = TeamId::from(world.create(Operation::CreateTeam(Box::new(TeamChange {
         name: Some("web".into()),
         ..TeamChange::default()
@@ -167,8 +165,6 @@ fn a_subscription_gets_the_events_that_it_chose_of_its_service_or_team() {
 fn invalid_subscriptions_are_refused() {
     let mut world = World::new();
     let account = |events: &[&str]| subscription(Scope::Account, events);
-    assert_rejected(&mut world, save(None, account(&["triggered"])), "stored data is in format 1");
-    world.state.format = format::NEWEST;
     let with_header = |name: &str| {
         let mut it = account(&["triggered"]);
         it.endpoint.headers = vec![(name.into(), sealed("value"))];
@@ -199,7 +195,6 @@ fn invalid_subscriptions_are_refused() {
 #[test]
 fn a_ping_goes_to_one_subscription_even_while_it_is_disabled() {
     let mut world = World::new();
-    world.state.format = format::NEWEST;
     let mut it = subscription(Scope::Account, &["triggered"]);
     it.endpoint.active = false;
     let id = world.create(save(None, it.clone()));

@@ -29,15 +29,9 @@ fn hour(n: u32) -> Timestamp {
     START.plus(HOUR * n)
 }
 
-fn world() -> World {
-    let mut world = World::new();
-    world.submit(None, Operation::EnableFormat { format: 4 });
-    world
-}
-
 /// Ann and Bob take turns of ten hours; Ann's first has begun an hour ago.
 fn with_schedule() -> (World, ScheduleId) {
-    let mut world = world();
+    let mut world = World::new();
     let schedule = world.schedule("ops", vec![layer(&[world.user("ann"), world.user("bob")], 10 * HOUR)]);
     set_levels(
         &mut world,
@@ -185,7 +179,7 @@ fn a_test_page_is_open_until_it_is_answered_or_its_shift_is_over() {
 
 #[test]
 fn whoever_was_paged_is_told_what_others_did() {
-    let mut world = world();
+    let mut world = World::new();
     for name in ["ann", "bob", "cid"] {
         world.create(rule(&world, name, Occasion::Acknowledged, 0));
     }
@@ -200,7 +194,7 @@ fn whoever_was_paged_is_told_what_others_did() {
 
 #[test]
 fn a_post_reaches_nobody_and_is_followed_up() {
-    let mut world = world();
+    let mut world = World::new();
     let list = team_channel(&mut world, "list", Channel::Email);
     let chat = team_channel(&mut world, "chat", Channel::Slack);
     let levels = [("ann", vec![list]), ("bob", vec![]), ("cid", vec![list, chat])];
@@ -224,11 +218,10 @@ fn a_post_reaches_nobody_and_is_followed_up() {
 
 #[test]
 fn rules_that_cannot_work_are_rejected() {
-    for (mut world, on, hours, expected) in [
-        (World::new(), Occasion::Resolved, 0, "pd store upgrade"),
-        (world(), Occasion::Resolved, 1, "leave the delay out"),
-        (world(), Occasion::ShiftStart, 49, "before the handoff"),
-    ] {
+    for (on, hours, expected) in
+        [(Occasion::Resolved, 1, "leave the delay out"), (Occasion::ShiftStart, 49, "before the handoff")]
+    {
+        let mut world = World::new();
         let rule = rule(&world, "ann", on, hours);
         assert_rejected(&mut world, rule, expected);
     }

@@ -9,7 +9,7 @@ use crate::offboarding::duties;
 use crate::schedule::rotation::RotationChange;
 
 fn team(story: &str) -> World {
-    let mut world = run(&format!("format 6; schedule ops ann,bob,cid 10h; {story}")).0;
+    let mut world = run(&format!("schedule ops ann,bob,cid 10h; {story}")).0;
     world.take_notices();
     world
 }

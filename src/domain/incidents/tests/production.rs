@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::world::World;
 use crate::command::{CommandResult, Operation};
 use crate::event::EventAction;
-use crate::format::PRODUCTION;
 use crate::incidents::fact::Fact;
 use crate::service::RoutingKey;
 
@@ -17,11 +16,6 @@ fn is_done(world: &mut World, operation: Operation) -> bool {
 fn the_chosen_last_resort_is_paged_when_nobody_else_can_be() {
     let mut world = World::new();
     let (cid, eve) = (world.user("cid"), world.user("eve"));
-    assert!(
-        !is_done(&mut world, Operation::ChooseLastResort { user: cid }),
-        "an older process could not read it"
-    );
-    assert!(is_done(&mut world, Operation::EnableFormat { format: PRODUCTION }));
     assert!(is_done(&mut world, Operation::ChooseLastResort { user: cid }));
     ["ann", "bob"].into_iter().for_each(|name| world.drop_contacts(name));
     let event = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
@@ -33,7 +27,6 @@ fn the_chosen_last_resort_is_paged_when_nobody_else_can_be() {
 #[test]
 fn an_event_that_was_accepted_with_a_key_is_decided_after_the_key_has_ended() {
     let mut world = World::new();
-    assert!(is_done(&mut world, Operation::EnableFormat { format: PRODUCTION }));
     let (service, id) = (world.service, world.state.services[&world.service].integrations[0].id);
     let replace = |byte| {
         let routing_key = RoutingKey::from_random([byte; 16]);

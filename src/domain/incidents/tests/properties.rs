@@ -125,7 +125,7 @@ pub(super) fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 /// Timeouts, and a policy with three levels, one of them empty, that is repeated once.
-const BUSY: &str = "format 4; ack-timeout 10m; auto-resolve 5h; reminders 4m; reopen 20m; hours 9 17; hand-over; policy ann,bob 10m / nobody 5m / cid 10m x1";
+const BUSY: &str = "ack-timeout 10m; auto-resolve 5h; reminders 4m; reopen 20m; hours 9 17; hand-over; policy ann,bob 10m / nobody 5m / cid 10m x1";
 
 fn busy_world() -> World {
     super::script::run(BUSY).0

@@ -25,7 +25,6 @@ fn event(world: &mut World, sent_as: u128, action: EventAction, key: &str, door:
 #[test]
 fn an_event_is_taken_once_whichever_door_it_comes_by() {
     let mut world = World::new();
-    world.state.format = 2;
     let first = event(&mut world, 1, EventAction::Trigger, "k", 1);
     world.decide(&[first]);
     let close = event(&mut world, 2, EventAction::Resolve, "k", 1);
@@ -42,18 +41,6 @@ fn an_event_is_taken_once_whichever_door_it_comes_by() {
     let another = event(&mut world, 3, EventAction::Trigger, "k", 1);
     world.decide(&[another]);
     assert_eq!(world.state.open_alerts.len(), 1);
-}
-
-#[test]
-fn the_first_format_takes_events_and_remembers_nothing_of_them() {
-    let mut world = World::new();
-    for action in [EventAction::Trigger, EventAction::Resolve, EventAction::Trigger] {
-        let event = event(&mut world, 1, action, "k", 1);
-        world.decide(&[event]);
-    }
-    assert_eq!(world.state.open_alerts.len(), 1);
-    assert!(world.state.seen_events.is_empty());
-    assert!(!snapshot::records(&world.state).any(|it| matches!(it, snapshot::Record::Taken { .. })));
 }
 
 #[test]

@@ -5,7 +5,7 @@
 //! `window 10m 30m if CONDITION`, `end-window` and `window-for db` (the last one), `heartbeat job 60s 10s` (period and
 //! grace). Events take `source=db-1` and the like; other names are custom details. Then `ping job`, `ping job start`,
 //! `ping job exit=3`; `restart`; `2h asleep`. Checks of heartbeats are spread: the one of `job` with a grace of 5
-//! minutes is 25 s later, which follows from its id. `format 4` switches to a newer format of stored data.
+//! minutes is 25 s later, which follows from its id.
 
 use std::time::Duration;
 
@@ -34,7 +34,6 @@ pub(super) fn set_up(world: &mut World, what: &str, rest: &str) {
             of(ServiceChange { urgency_rule: Some(UrgencyRule::SeverityBased), ..ServiceChange::default() })
         }
         "window" => Operation::CreateWindow(Box::new(window(world, rest))),
-        "format" => Operation::EnableFormat { format: rest.parse().unwrap() },
         "end-window" => Operation::EndWindow { id: *world.state.windows.keys().next_back().unwrap() },
         "window-for" => {
             let services = Some(vec![service_id(world, rest)]);

@@ -8,18 +8,11 @@ use super::world::{START, World};
 use crate::command::Operation;
 use crate::directions::{Directions, Ignored};
 use crate::event::{EventAction, EventExcerpt, Severity};
-use crate::format;
 use crate::incidents::input::Input;
 use crate::incidents::snapshot;
 use crate::rule::RuleScope;
 use crate::sender_order::SenderOrder;
 use crate::unapplied::{Reason, UNAPPLIED_MAX};
-
-fn world() -> World {
-    let mut world = World::new();
-    world.submit(None, Operation::EnableFormat { format: format::NEWEST });
-    world
-}
 
 fn directed(input: Input, directions: Directions) -> Input {
     let Input::Event(mut event) = input else { unreachable!() };
@@ -84,7 +77,7 @@ fn late_and_repeated_events_change_nothing_and_a_doubt_pages() {
         ("-c3 +", &[true]),
         ("-c3 +n1", &[true]),
     ] {
-        let mut world = world();
+        let mut world = World::new();
         for step in story.split(' ') {
             if let Some(minutes) = step.strip_suffix('m') {
                 world.now = world.now.plus(Duration::from_secs(60 * minutes.parse::<u64>().unwrap()));
@@ -105,7 +98,7 @@ fn the_sender_counts_more_than_the_clocks_of_doors() {
     for (first, second, expected) in
         [("-n1", "+n2", true), ("-", "+", false), ("+n1", "-n2", false), ("+", "-", true)]
     {
-        let mut world = world();
+        let mut world = World::new();
         let batch = [
             event(&mut world, first, 1, Duration::ZERO),
             event(&mut world, second, 2, Duration::from_secs(60)),
@@ -116,17 +109,8 @@ fn the_sender_counts_more_than_the_clocks_of_doors() {
 }
 
 #[test]
-fn an_earlier_format_stores_nothing_of_it() {
-    let mut world = World::new();
-    let batch = ["-n1", "+n3", "-n2"].map(|step| event(&mut world, step, 1, Duration::ZERO));
-    world.decide(&batch);
-    assert_eq!(open(&world), [false]);
-    assert_eq!((world.state.order_marks.iter().count(), world.state.unapplied.iter().count()), (0, 0));
-}
-
-#[test]
 fn a_title_follows_the_state_until_a_user_chooses_one() {
-    let mut world = world();
+    let mut world = World::new();
     let send = |world: &mut World, summary: &str, severity, run: Option<u64>| {
         let Input::Event(mut event) = world.event(EventAction::Trigger, "k", 1, Duration::ZERO) else {
             unreachable!()
@@ -156,7 +140,7 @@ fn a_title_follows_the_state_until_a_user_chooses_one() {
 
 #[test]
 fn what_has_no_effect_is_kept_with_its_reason_and_a_storm_displaces_only_its_own_kind() {
-    let mut world = world();
+    let mut world = World::new();
     let rules = vec![rule(&world, "noise if dedup_key == 'noise' then drop")];
     world.submit(None, Operation::SetRules { scope: RuleScope::Global, rules });
     let ignored = Some(Ignored { about: "Watchdog".into(), why: "it always fires".into() });

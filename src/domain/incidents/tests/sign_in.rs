@@ -30,7 +30,7 @@ fn each_kind_of_code_works_once_by_its_own_proof_and_in_its_time() {
         (CodeKind::Terminal, Proof::Terminal, Proof::Typed, minutes(10)),
         (CodeKind::Invitation(None), Proof::Link, Proof::Typed, minutes(7 * 24 * 60)),
     ] {
-        let mut world = run("format 6").0;
+        let mut world = World::new();
         issue(&mut world, 1, kind);
         world.now = world.now.plus(lifetime - Duration::from_secs(1));
         let [by_wrong, first, second] = [wrong, right, right].map(|proof| redeem(&mut world, 1, proof));
@@ -47,7 +47,7 @@ fn each_kind_of_code_works_once_by_its_own_proof_and_in_its_time() {
 
 #[test]
 fn a_day_of_guessing_sends_two_codes_in_ten_minutes_and_warns_once() {
-    let mut world = run("format 6").0;
+    let mut world = World::new();
     for minute in 0..24 * 60 {
         issue(&mut world, minute, CodeKind::Sent(Way::Mail));
         world.accepts(None, Operation::CountWrongCode { user: world.user("ann") });
@@ -61,7 +61,7 @@ fn a_day_of_guessing_sends_two_codes_in_ten_minutes_and_warns_once() {
 
 #[test]
 fn the_session_that_was_unused_for_longest_makes_room() {
-    let mut world = run("format 6").0;
+    let mut world = World::new();
     let (first, ann) = (world.now, world.user("ann"));
     for nonce in 0..21 {
         issue(&mut world, nonce, CodeKind::Shown);

@@ -8,7 +8,6 @@ use pd_base::mutants::{self, Mutant};
 
 use super::Draft;
 use crate::answer::conversation::{About, Delivery, MessageNote, SentMessage};
-use crate::format::CONVERSATIONS;
 use crate::id::UserId;
 use crate::notice::Notice;
 use crate::notify::input::AttemptOutcome;
@@ -48,7 +47,7 @@ impl Draft {
 
     /// The message of these claimed notifications; `None`: it is not kept.
     fn message(&self, ids: &[NotificationId]) -> Option<(UserId, SentMessage)> {
-        let id = *ids.first().filter(|_| self.state.format >= CONVERSATIONS)?;
+        let id = *ids.first()?;
         let first = self.state.notifications.get(&id).filter(|it| it.contact.channel.has_conversations())?;
         let Progress::Claimed { deadline, .. } = first.progress else { return None };
         let (channel, contact_method) = (first.contact.channel, first.contact.id);

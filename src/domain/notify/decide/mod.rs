@@ -20,6 +20,7 @@ use pd_base::time::Timestamp;
 use super::input::Input;
 use super::state::State;
 use super::{Fact, evolve};
+use crate::format;
 
 #[derive(Clone, PartialEq, Debug)]
 pub struct Decision {
@@ -32,6 +33,9 @@ pub struct Decision {
 /// Decides a batch of inputs, and whatever is due at `now`.
 pub fn decide(state: &State, inputs: &[Input], now: Timestamp) -> Decision {
     let mut draft = Draft { facts: Vec::new(), state: state.clone(), now };
+    if format::is_legacy(state.format) {
+        draft.emit(Fact::FormatEnabled { format: format::PREVIOUS, at: now });
+    }
     for input in inputs {
         match input {
             Input::Incidents(fact) => draft.incident_fact(fact),

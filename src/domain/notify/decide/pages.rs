@@ -5,7 +5,6 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 
 use super::{Draft, retry};
-use crate::format::PRODUCTION;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{CancelReason, PageId};
 use crate::incidents;
@@ -78,8 +77,7 @@ impl Draft {
     fn end_windows_from_future(&mut self, paged: &UserPaged) {
         for step in &paged.steps {
             let (channel, contact) = (step.contact.channel, step.contact.id);
-            let queue =
-                self.state.queues.get(&(channel, contact)).filter(|_| self.state.format >= PRODUCTION);
+            let queue = self.state.queues.get(&(channel, contact));
             if queue.is_some_and(|queue| queue.has_window_from_future(channel, self.now)) {
                 self.emit(Fact::WindowsEnded { channel, contact });
             }

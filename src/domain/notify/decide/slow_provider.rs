@@ -6,7 +6,7 @@ use pd_base::time::Timestamp;
 use super::Draft;
 use crate::incident::PageId;
 use crate::notify::limits::PROVIDER_PATIENCE;
-use crate::notify::queue::{RANKS_FORMAT, Rank};
+use crate::notify::queue::Rank;
 use crate::notify::state::Notification;
 use crate::notify::{Fact, NotificationId};
 
@@ -34,7 +34,7 @@ impl Draft {
     /// The next notification by another contact method, and when the page has waited long enough to send it early.
     fn alternative(&self, id: PageId) -> Option<(Timestamp, NotificationId)> {
         let page = self.state.pages.get(&id).filter(|page| !page.settled && page.rank() == Rank::Urgent)?;
-        if self.state.format < RANKS_FORMAT || page.open.len() < 2 {
+        if page.open.len() < 2 {
             return None;
         }
         let start = |message: &Notification| message.first_tried.unwrap_or(message.due);

@@ -93,10 +93,10 @@ fn resolved(n: u64, at: Timestamp) -> Said {
 
 /// Facts in short form, joined by `; `. Ids show the epoch only if it is not 0.
 fn show(facts: &[Fact]) -> String {
-    // Scripts show what comes of these timers.
+    // Scripts show the effects of these timers; the tests of replies cover the notes.
     facts
         .iter()
-        .filter(|fact| !matches!(fact, Fact::PageCheckPlanned { .. }))
+        .filter(|fact| !matches!(fact, Fact::PageCheckPlanned { .. } | Fact::MessageNoted(_)))
         .map(show_one)
         .collect::<Vec<_>>()
         .join("; ")
@@ -144,6 +144,10 @@ fn ids(ids: &[NotificationId]) -> String {
 
 fn parse(text: &str) -> Vec<NotificationId> {
     text.split(',').map(|id| format!("0-{id}").parse().unwrap()).collect()
+}
+
+fn new_state() -> State {
+    State { format: crate::format::NEWEST, ..State::default() }
 }
 
 /// Decides, and checks that the facts alone lead to the same state.

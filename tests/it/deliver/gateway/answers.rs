@@ -2,7 +2,6 @@
 
 use std::fs;
 
-use pd_domain::format::CONVERSATIONS;
 use pd_kit::doubles::gateway::{Provider, SECRET, Server};
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
@@ -37,11 +36,6 @@ fn a_page_by_a_gateway_goes_out_once_and_is_answered() {
     rig.configure(&format!("{}\n{own}", elks.config(&server.url(), rig.home())));
     rig.set_env("PD_LOG", "trace");
     rig.up();
-    rig.wait_until("answers can be stored", SOON, || {
-        rig.get("/status").json()["status"]["format"]
-            .as_u64()
-            .is_some_and(|format| format >= CONVERSATIONS.into())
-    });
 
     page_by(&rig, "sms_contact_method", "ann", "+46700000001", None);
     assert_eq!(rig.trigger("first").status, 202);

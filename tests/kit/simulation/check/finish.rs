@@ -31,6 +31,7 @@ impl Checker {
             found.extend(self.overdue_work());
             found.extend(self.unreached_incidents());
             found.extend(self.lost_on_the_way());
+            found.extend(super::formats::check_upgraded(self.incidents.state(), self.notify.state()));
             // A process that is still frozen never recovers.
             let left: Vec<_> = lives.iter().filter(|(_, life)| !life.gate.is_frozen()).cloned().collect();
             found.extend(unready_processes(&left));

@@ -5,6 +5,7 @@ mod answers;
 mod doors;
 mod entry_text;
 mod finish;
+mod formats;
 mod forwards;
 mod incidents;
 mod journal_observer;
@@ -216,6 +217,10 @@ impl Checker {
             self.subscriptions.record_fact(state, fact);
             found.extend(self.rules.check_fact(state, fact));
             found.extend(shifts::check_fact(state, fact));
+            // The first entry is the fixture.
+            if seq > Seq::FIRST {
+                found.extend(formats::check_incidents_fact(state, fact));
+            }
             self.doors.decided(state, fact);
             self.keys.decided(state, fact, seq);
             self.order.record_fact(state, fact);
@@ -266,6 +271,7 @@ impl Checker {
         }
         for fact in &body.facts {
             found.extend(self.messages.check_fact(self.notify.state(), fact, seq));
+            found.extend(formats::check_notify_fact(self.incidents.state(), self.notify.state(), fact));
             self.answers.record_notify_fact(fact, seq);
             self.controls.record_notify_fact(fact, self.now);
             self.reports.record_notify_fact(fact, seq, entry.at);

@@ -8,9 +8,8 @@ use super::{check, contact_method, execute_for};
 use crate::answer::conversation::SentMessage;
 use crate::answer::plan::{Plan, plan};
 use crate::answer::poll::PollChange;
-use crate::answer::{ANSWERS_FORMAT, Answer, Effect, Refusal};
+use crate::answer::{Answer, Effect, Refusal};
 use crate::command::{Actor, CommandOutput, Operation, Rejection};
-use crate::format::CONVERSATIONS;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{Incident, LogEntryKind, NotifyOutcome, Status};
 use crate::incidents::decide::contact_method::{Recorded, record_outcome};
@@ -23,9 +22,7 @@ use crate::user::{Channel, User};
 
 /// Decides an answer, once: also one that changes nothing is recorded.
 pub(super) fn receive(draft: &mut Draft, answer: &Answer) -> Result<CommandOutput, Rejection> {
-    check::format(draft, CONVERSATIONS)?;
-    let Plan { operation, mut result, is_new } =
-        plan(&draft.state, &draft.state.conversations, answer, draft.now);
+    let Plan { operation, mut result, is_new } = plan(&draft.state, answer, draft.now);
     let before = draft.savepoint();
     if let Some(operation) = operation
         && let Err(rejection) = execute_for(draft, Actor { user: result.user, token: None }, &operation)
@@ -44,7 +41,6 @@ pub(super) fn change_poll(
     provider: &Arc<str>,
     change: &PollChange,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, CONVERSATIONS)?;
     let old = draft.state.polls.get(provider).cloned().unwrap_or_default();
     let poll = old.changed(change, draft.now);
     if poll != old {
@@ -61,7 +57,6 @@ pub(super) fn answer(
     incidents: &[IncidentNumber],
     operations: &[Operation],
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, ANSWERS_FORMAT)?;
     let user = actor.user.map(|user| check::find::<User>(draft, user)).transpose()?;
     let method = user.as_ref().and_then(|user| Some((user.id, user.contact_method(contact_method)?.channel)));
     // Whoever has lost the telephone removes its contact method.
@@ -118,7 +113,6 @@ pub(super) fn report_undelivered(
     receipt: &Arc<str>,
     reason: &Arc<str>,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, ANSWERS_FORMAT)?;
     let outcome = NotifyOutcome::Undelivered { receipt: Arc::clone(receipt), reason: Arc::clone(reason) };
     let at = draft.now;
     let mut recorded = incidents.is_empty().then_some(Recorded::Always);

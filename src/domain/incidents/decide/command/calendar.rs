@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::check::{self, Errors, LABEL_MAX};
 use crate::command::{CommandOutput, Rejection};
-use crate::format::DAILY_LIFE;
 use crate::id::CalendarId;
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::decide::page;
@@ -114,9 +113,6 @@ fn apply_change(draft: &Draft, mut calendar: Calendar, change: &CalendarChange) 
 }
 
 pub(super) fn check_change(draft: &Draft, change: &CalendarChange) -> Result<(), Rejection> {
-    if change.url.is_some() {
-        check::format(draft, DAILY_LIFE)?;
-    }
     let mut errors = Errors::default();
     if let Some(name) = &change.name {
         errors.required_text("name", name, LABEL_MAX);

@@ -7,7 +7,6 @@ use pd_base::zone::Zone;
 
 use crate::command::Rejection;
 use crate::desired::fold_name;
-use crate::format;
 use crate::id::{IncidentNumber, ObjectId, UserId};
 use crate::incident::{Agent, Incident};
 use crate::incidents::decide::draft::Draft;
@@ -68,11 +67,6 @@ pub(super) fn not_found(what: &str, id: impl Display) -> Rejection {
 pub(super) fn find<T: Object>(draft: &Draft, id: T::Id) -> Result<Arc<T>, Rejection> {
     let found = T::table(&draft.state).get(&id).cloned();
     found.ok_or_else(|| not_found(T::KIND.names().label, Into::<ObjectId>::into(id)))
-}
-
-/// Checks that all processes can read what needs this format.
-pub(super) fn format(draft: &Draft, needed: u16) -> Result<(), Rejection> {
-    format::refusal(draft.state.format, needed).map_or(Ok(()), |reason| Err(invalid(reason)))
 }
 
 /// The user who requests a command that only a user can; `what` completes "only a user can".

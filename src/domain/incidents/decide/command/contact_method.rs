@@ -4,17 +4,15 @@ use super::check;
 use crate::answer::Address;
 use crate::answer::consent::{Consent, ConsentChange};
 use crate::command::{Actor, CommandOutput, Rejection};
-use crate::format::CONVERSATIONS;
 use crate::id::{ContactMethodId, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::decide::page;
 use crate::incidents::fact::Fact;
 use crate::purpose::Purpose;
-use crate::user::{CONTACT_HEALTH_FORMAT, ContactHealth, ContactMethod, User};
+use crate::user::{ContactHealth, ContactMethod, User};
 
 /// Sends a test message by each contact method. It contains the code, where one is to be confirmed.
 pub(super) fn test(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
-    check::format(draft, CONTACT_HEALTH_FORMAT)?;
     let user = check::find::<User>(draft, user)?;
     if user.contact_methods.is_empty() {
         return Err(check::invalid(format!("{} has no contact method: add one first", user.name)));
@@ -51,7 +49,6 @@ pub(super) fn verify(
     id: ContactMethodId,
     address: &str,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, CONTACT_HEALTH_FORMAT)?;
     let found = check::find::<User>(draft, user)?;
     let method = found.contact_method(id).ok_or_else(|| check::not_found("contact method", id))?;
     if *method.address.fingerprint != *address {
@@ -67,7 +64,7 @@ pub(super) fn set_verified(draft: &mut Draft, user: UserId, id: ContactMethodId)
 
 /// The owner has answered a test that was sent there, or entered its code.
 pub(super) fn set_test_answered(draft: &mut Draft, user: UserId, id: ContactMethodId) {
-    let test_answered_at = (draft.state.format >= CONVERSATIONS).then_some(draft.now);
+    let test_answered_at = Some(draft.now);
     change_health(draft, user, id, |health| ContactHealth { unverified: false, test_answered_at, ..health });
 }
 
@@ -91,7 +88,6 @@ pub(super) fn change_consent(
     address: &Address,
     change: ConsentChange,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, CONVERSATIONS)?;
     let changed = change.contact_methods(&draft.state, address);
     for methods in changed.chunk_by(|(one, _), (other, _)| one == other) {
         let user = check::find::<User>(draft, methods[0].0)?;

@@ -15,7 +15,6 @@ pub(super) fn add(
     session: TokenId,
     new: &NewContactMethod,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, crate::format::APP)?;
     let id = check::find::<Token>(draft, session)?
         .user
         .ok_or_else(|| check::invalid("this session is no user's"))?;

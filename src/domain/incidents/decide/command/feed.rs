@@ -17,10 +17,7 @@ pub(super) fn issue(draft: &mut Draft, new: &NewFeed) -> Result<CommandOutput, R
     match new.of {
         FeedScope::User(user) => drop(check::find::<User>(draft, user)?),
         FeedScope::Schedule(schedule) => drop(check::find::<Schedule>(draft, schedule)?),
-        FeedScope::Board(team) => {
-            check::format(draft, crate::format::APP)?;
-            check::find::<Team>(draft, team)?;
-        }
+        FeedScope::Board(team) => drop(check::find::<Team>(draft, team)?),
     }
     let mut errors = Errors::default();
     errors.new_secret::<Feed>(draft, &new.sha256);

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::check::{self, Errors, LABEL_MAX};
 use crate::command::{CommandOutput, Rejection};
-use crate::format::MOVING_IN;
 use crate::heartbeat::{Health, Heartbeat, HeartbeatChange, HeartbeatState, NewHeartbeat};
 use crate::id::HeartbeatId;
 use crate::incident::{Agent, ResolveReason};
@@ -104,7 +103,6 @@ fn check_change(draft: &Draft, id: Option<HeartbeatId>, change: &HeartbeatChange
         errors.duration("period", period, PERIOD_MIN, YEAR);
     }
     if let Some(cron) = &change.cron {
-        check::format(draft, MOVING_IN)?;
         check::time_zone(&cron.time_zone, &mut errors);
         errors.unless(change.period.is_none(), || "period and cron exclude each other: give one".to_owned());
         if let Err(error) = cron.check(draft.now) {

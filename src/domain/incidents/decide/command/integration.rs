@@ -72,7 +72,6 @@ pub(super) fn replace_key(
     routing_key: RoutingKey,
     overlap: Duration,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, crate::format::PRODUCTION)?;
     let service = check::find::<Service>(draft, service)?;
     let old = service.integration(id).ok_or_else(|| check::not_found("integration", id))?;
     let until = draft.now.plus(overlap);
@@ -113,9 +112,6 @@ fn save(
     mut new: Integration,
     setup: &IntegrationSetup,
 ) -> Result<(), Rejection> {
-    if let Some(needed) = setup.format() {
-        check::format(draft, needed)?;
-    }
     new.settings = setup.settings.clone().unwrap_or(new.settings);
     match (&setup.secret, &new.secret) {
         (None, _) => {}

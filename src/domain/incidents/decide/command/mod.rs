@@ -120,14 +120,13 @@ fn enable_format(draft: &mut Draft, format: u16) -> Result<CommandOutput, Reject
         let newest = format::NEWEST;
         return Err(check::invalid(format!("this release writes the formats up to {newest}, not {format}")));
     }
-    if format > format::of(draft.state.format) {
+    if format > draft.state.format {
         draft.emit(Fact::FormatEnabled { format, at: draft.now });
     }
     Ok(CommandOutput::Changed)
 }
 
 fn record_activity(draft: &mut Draft, activity: &Activity) -> Result<CommandOutput, Rejection> {
-    check::format(draft, format::PRODUCTION)?;
     let mut activity = Box::new(activity.clone());
     activity.token_uses.retain(|(token, _)| draft.state.tokens.contains_key(token));
     draft.emit(Fact::ActivityRecorded(activity));
@@ -144,6 +143,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
     if draft.state.account.is_none() && !matches!(operation, Operation::Bootstrap(_)) {
         return Err(check::invalid("this installation has not been set up yet: set it up first"));
     }
+    format::check(operation.min_format(), draft.state.format)?;
     match operation {
         Operation::Bootstrap(founding) => bootstrap::bootstrap(draft, founding),
         Operation::EnableFormat { format } => enable_format(draft, *format),
@@ -271,7 +271,6 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
             undo_override::swap(draft, user, *schedule, overrides)
         }
         Operation::SwapTurns { schedule, overrides } => {
-            check::format(draft, format::DAILY_LIFE)?;
             undo_override::swap(draft, user, *schedule, overrides)
         }
         Operation::RateIncident { incident, worth_it } => rating::rate(draft, user, *incident, *worth_it),
@@ -283,10 +282,7 @@ fn execute_for(draft: &mut Draft, actor: Actor, operation: &Operation) -> Result
         Operation::ChangePoll { provider, change } => answer::change_poll(draft, provider, change),
         Operation::RecordActivity(activity) => record_activity(draft, activity),
         Operation::SetPreferences { user, preferences } => preferences::set(draft, *user, preferences),
-        Operation::ImportOverride { schedule, new } => {
-            check::format(draft, format::DAILY_LIFE)?;
-            undo_override::create(draft, user, *schedule, new)
-        }
+        Operation::ImportOverride { schedule, new } => undo_override::create(draft, user, *schedule, new),
         Operation::GoAway { user: who, span } => {
             undo::change_shifts(draft, user, |draft| away::go(draft, *who, *span))
         }

@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use super::check::{self, Errors};
 use crate::command::{CommandOutput, NotificationRuleFields, Rejection};
-use crate::format;
 use crate::id::{NotificationRuleId, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::shift_notice::ADVANCE_MAX;
-use crate::user::{NOTICES_FORMAT, NotificationRule, Occasion, User};
+use crate::user::{NotificationRule, Occasion, User};
 
 const RULES_MAX: usize = 100;
 const DELAY_MAX: Duration = Duration::from_secs(24 * 60 * 60);
@@ -82,9 +81,6 @@ fn check_rule(draft: &Draft, user: &User, rule: &NotificationRule, errors: &mut 
         Occasion::ShiftStart | Occasion::ShiftEnd | Occasion::Handoff => {
             errors.duration("the time before the handoff", rule.delay, Duration::ZERO, ADVANCE_MAX);
         }
-    }
-    if let Some(reason) = format::refusal(draft.state.format, NOTICES_FORMAT) {
-        errors.unless(rule.on == Occasion::Page, || reason);
     }
     errors.unless(user.contact_method(rule.contact_method).is_some(), || {
         format!("user `{}` has no contact method with the id {}", user.name, rule.contact_method)

@@ -22,7 +22,6 @@ pub(super) fn save(
 ) -> Result<CommandOutput, Rejection> {
     let requested = requested.get();
     let (kind, state) = (requested.kind(), &draft.state);
-    check::format(draft, requested.format())?;
     let old = id.map(|id| state.object(kind, id).ok_or_else(|| check::not_found(kind.names().label, id)));
     let old = old.transpose()?;
     let new_id = id.map_or_else(|| check::next_object_id(draft), Ok)?;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::check::{self, Errors};
 use crate::command::{CommandOutput, Rejection};
-use crate::format::DAILY_LIFE;
 use crate::id::UserId;
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::decide::page;
@@ -22,7 +21,6 @@ pub(super) fn set(
     id: UserId,
     preferences: &Preferences,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, DAILY_LIFE)?;
     let old = check::find::<User>(draft, id)?;
     let mut new = User { preferences: preferences.clone(), ..(*old).clone() };
     new.preferences.subscriptions.sort();

@@ -2,7 +2,6 @@
 
 use super::check;
 use crate::command::{CommandOutput, Rejection};
-use crate::format::MOVING_IN;
 use crate::id::{IncidentNumber, UserId};
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
@@ -13,7 +12,6 @@ pub(super) fn rate(
     number: IncidentNumber,
     worth_it: bool,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, MOVING_IN)?;
     let user =
         user.ok_or_else(|| check::invalid("only a user can rate an incident: use the token of one"))?;
     if check::incident(draft, number)?.ratings().get(&user) != Some(&worth_it) {

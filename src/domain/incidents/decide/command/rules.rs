@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use super::check::{self, Errors};
 use crate::command::{CommandOutput, Rejection};
 use crate::desired::fold_name;
-use crate::format::MOVING_IN;
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::fact::Fact;
 use crate::rule::{Actions, NAME_CHARS_MAX, PAUSE_MAX, RULES_MAX, Rule, RuleScope};
@@ -15,9 +14,6 @@ use crate::service::Service;
 pub(super) fn set(draft: &mut Draft, scope: RuleScope, rules: &[Rule]) -> Result<CommandOutput, Rejection> {
     if let RuleScope::Service(id) = scope {
         check::find::<Service>(draft, id)?;
-    }
-    if rules.iter().any(|rule| rule.shadow) {
-        check::format(draft, MOVING_IN)?;
     }
     let mut errors = Errors::default();
     errors.unless(rules.len() <= RULES_MAX, || {

@@ -9,7 +9,6 @@ use pd_base::time::Timestamp;
 use super::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use super::team::{self, TeamAsset};
 use crate::command::{CommandOutput, Rejection};
-use crate::format::{DAILY_LIFE, MOVING_IN};
 use crate::handoff::HandoffNote;
 use crate::id::{LayerId, ScheduleId, UserId};
 use crate::incident::Agent;
@@ -117,11 +116,7 @@ pub(super) fn check_change(
         check::time_zone(zone, &mut errors);
     }
     let layers = change.layers.as_deref().unwrap_or_default();
-    if layers.iter().any(|layer| layer.working_days == Some(true)) {
-        check::format(draft, MOVING_IN)?;
-    }
     for zone in layers.iter().filter_map(|layer| layer.time_zone.as_ref()?.as_ref()) {
-        check::format(draft, DAILY_LIFE)?;
         check::time_zone(zone, &mut errors);
     }
     let known = old.map_or(0, |old| old.layers.len());
@@ -260,7 +255,6 @@ pub(super) fn leave_note(
     schedule: ScheduleId,
     text: &Arc<str>,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, DAILY_LIFE)?;
     check::find::<Schedule>(draft, schedule)?;
     let (by, mut errors) = (check::requester(by, "leave a note for the next shift")?, Errors::default());
     errors.text("note", text, NOTE_MAX);

@@ -14,7 +14,6 @@ use crate::user::User;
 
 /// Links contain the second of the latest revocation, so there can be only one revocation per second.
 pub(super) fn revoke_links(draft: &mut Draft) -> Result<CommandOutput, Rejection> {
-    check::format(draft, crate::format::LINKS_FORMAT)?;
     let next = draft.state.links_revoked_at.plus(Duration::from_secs(1));
     draft.emit(Fact::LinksRevoked { at: draft.now.whole_second().max(next) });
     Ok(CommandOutput::Changed)

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::{check, keeps_administrator, token, user};
 use crate::command::{CommandOutput, NewToken, NewUser, Rejection, UserChange};
-use crate::format::DAILY_LIFE;
 use crate::id::UserId;
 use crate::incidents::decide::draft::Draft;
 use crate::incidents::decide::page;
@@ -43,7 +42,6 @@ pub(super) fn issue(
     nonce: u64,
     kind: CodeKind,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, DAILY_LIFE)?;
     let (user, now) = (check::find::<User>(draft, user)?, draft.now);
     let mut new = (*known(draft, user.id)).clone();
     new.sent_to_telephone.retain(|at| now.since(*at) < DAY);
@@ -117,7 +115,6 @@ pub(super) fn by_code(
 }
 
 pub(super) fn by_provider(draft: &mut Draft, vouched: &ProviderSignIn) -> Result<CommandOutput, Rejection> {
-    check::format(draft, DAILY_LIFE)?;
     let user = whose(draft, vouched)?;
     change(draft, user, |known| known.identity = Some(vouched.identity.clone()));
     if let Some(role) = vouched.role

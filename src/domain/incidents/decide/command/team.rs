@@ -12,7 +12,7 @@ use crate::policy::EscalationPolicy;
 use crate::schedule::Schedule;
 use crate::shift_notice::ADVANCE_MAX;
 use crate::team::{Member, Team, TeamChange};
-use crate::user::{NOTICES_FORMAT, User};
+use crate::user::User;
 
 const TEAMS_MAX: usize = 1_000;
 const MEMBERS_MAX: usize = 1_000;
@@ -141,7 +141,6 @@ fn apply_change(draft: &Draft, mut team: Team, change: &TeamChange) -> Result<Te
         team.description = description;
     }
     if let Some(advance) = test_before_shift.flatten() {
-        check::format(draft, NOTICES_FORMAT)?;
         errors.duration("test_before_shift", advance, Duration::ZERO, ADVANCE_MAX);
     }
     team.test_before_shift = test_before_shift.unwrap_or(team.test_before_shift);

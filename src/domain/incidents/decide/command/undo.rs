@@ -44,7 +44,6 @@ pub(super) fn change_shifts(
     by: Option<UserId>,
     execute: impl FnOnce(&mut Draft) -> Result<CommandOutput, Rejection>,
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, crate::format::DAILY_LIFE)?;
     act(draft, by, ActionKind::ChangeShifts, Vec::new(), execute)
 }
 

@@ -4,7 +4,6 @@ use super::undo::{self, cannot_undo};
 use super::{check, overrides};
 use crate::action::{ActionKind, LastAction, OverrideChange, UndoResult};
 use crate::command::{CommandOutput, Rejection};
-use crate::format::{DAILY_LIFE, MOVING_IN};
 use crate::id::{OverrideId, ScheduleId, UserId};
 use crate::incidents::decide::draft::{Draft, Savepoint};
 use crate::incidents::fact::Fact;
@@ -42,18 +41,10 @@ pub(super) fn swap(
     schedule: ScheduleId,
     all: &[NewOverride],
 ) -> Result<CommandOutput, Rejection> {
-    check::format(draft, MOVING_IN)?;
-    let create = |draft: &mut Draft| -> Result<Vec<Override>, Rejection> {
-        all.iter().map(|new| overrides::create(draft, schedule, new)).collect()
-    };
-    if draft.state.format < DAILY_LIFE {
-        // So that an undo is refused, and does not revert the action before.
-        return undo::act(draft, by, ActionKind::Change, Vec::new(), |draft| {
-            create(draft).map(|_| CommandOutput::Changed)
-        });
-    }
     let before = draft.savepoint();
-    if let Some((entry, others)) = create(draft)?.split_first() {
+    let created: Vec<Override> =
+        all.iter().map(|new| overrides::create(draft, schedule, new)).collect::<Result<_, _>>()?;
+    if let Some((entry, others)) = created.split_first() {
         let (entry, others) = (entry.clone(), others.to_vec());
         let cover =
             OverrideChange { schedule, entry, left: None, under: Vec::new(), over: Vec::new(), others };

@@ -124,7 +124,6 @@ fn check_fields(draft: &Draft, id: Option<UserId>, change: &UserChange) -> Resul
 }
 
 pub(super) fn choose_last_resort(draft: &mut Draft, user: UserId) -> Result<CommandOutput, Rejection> {
-    check::format(draft, crate::format::PRODUCTION)?;
     check::find::<User>(draft, user)?;
     if draft.state.last_resort() != Some(user) {
         draft.emit(Fact::LastResortChosen { user });
@@ -188,7 +187,7 @@ pub(super) fn create_method(
         country_code: new.country_code,
         send_short_email: new.send_short_email,
         secret: new.secret.clone(),
-        health: ContactHealth::of_new(new.channel, draft.state.format),
+        health: ContactHealth::of_new(new.channel),
     };
     let mut errors = Errors::default();
     errors.unless(user.contact_methods.len() < METHODS_MAX, || {
@@ -213,7 +212,7 @@ pub(super) fn update_method(
     method.label = label.unwrap_or(method.label);
     if let Some(address) = address {
         if address.fingerprint != method.address.fingerprint {
-            method.health = ContactHealth::of_new(method.channel, draft.state.format);
+            method.health = ContactHealth::of_new(method.channel);
         }
         method.address = address;
     }

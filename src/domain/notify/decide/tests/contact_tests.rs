@@ -15,8 +15,7 @@ fn a_test_is_sent_beside_pages_and_never_again() {
         channels: vec![(Channel::Email, 9), (Channel::Webhook, 9), (Channel::Sms, 9)],
         leaves: Arc::default(),
     };
-    let mut state = State::default();
-    evolve(&mut state, &Fact::FormatEnabled { format: 4, at: now });
+    let state = new_state();
     // Two pages fill the window in which the next ones wait.
     let page = |n| Input::Incidents(Said::UserPaged(Box::new(paged(n, now, &[(0, Channel::Email)], &[]))));
     let state = step(&state, &[page(1), page(11), room()], now).state;
@@ -46,16 +45,13 @@ fn a_clock_that_was_set_back_keeps_no_page_waiting() {
         let paged = UserPaged { source: service(1), ..paged(n, at, &[(0, Channel::Email)], &[]) };
         Input::Incidents(Said::UserPaged(Box::new(paged)))
     };
-    for (format, seconds_back, is_sent) in
-        [(6, 0, false), (6, 20, false), (6, 40, true), (6, 600, true), (5, 600, false)]
-    {
-        let mut state = State::default();
-        evolve(&mut state, &Fact::FormatEnabled { format, at: began });
+    for (seconds_back, is_sent) in [(0, false), (20, false), (40, true), (600, true)] {
+        let state = new_state();
         let state = step(&state, &[page(1, began), room()], began).state;
         let now = began.minus(Duration::from_secs(seconds_back));
         let decision = step(&state, &[page(2, now), room()], now);
         let said = show(&decision.facts);
-        assert_eq!(said.contains("us claims 2-0"), is_sent, "{seconds_back} s in format {format}: {said}");
+        assert_eq!(said.contains("us claims 2-0"), is_sent, "{seconds_back} s: {said}");
         let later = show(&step(&decision.state, &[page(3, now), room()], now).facts);
         assert!(!later.contains("claims"), "bundling goes on: {later}");
     }

@@ -30,7 +30,6 @@ enum Op {
     /// A provider reports that one of the accepted messages did not arrive.
     Undelivered(prop::sample::Index),
     Epoch,
-    Format,
 }
 
 fn channel() -> impl Strategy<Value = Channel> {
@@ -68,7 +67,6 @@ fn op() -> impl Strategy<Value = Op> {
         8 => (process, prop::collection::vec((channel(), 0usize..4), 1..4)).prop_map(|(p, c)| Op::Offer(p, c)),
         8 => (index(), outcome()).prop_map(|(index, outcome)| Op::Outcome(index, outcome)),
         3 => index().prop_map(Op::Undelivered),
-        1 => Just(Op::Format),
         1 => index().prop_map(Op::Acknowledge),
         1 => index().prop_map(Op::Resolve),
         1 => (index(), 0u64..3).prop_map(|(page, user)| Op::Assign(page, user)),
@@ -90,8 +88,6 @@ struct World {
     now: Timestamp,
     pages: Vec<u64>,
     epoch: u32,
-    /// When notifications got ranks.
-    ranked_since: Option<Timestamp>,
     ranks: BTreeMap<PageId, Rank>,
     contacts: BTreeMap<NotificationId, ContactMethodId>,
     /// When each contact method got its last urgent message.
@@ -152,7 +148,6 @@ impl World {
                 let (number, user, receipt) = known.clone();
                 Input::Incidents(Said::DeliveryFailed { number, user, receipt, at: self.now })
             }
-            Op::Format => Input::Incidents(Said::FormatEnabled { format: 4, at: self.now }),
             Op::Epoch => {
                 self.epoch += 1;
                 Input::Incidents(Said::EpochStarted { epoch: self.epoch, at: self.now })
@@ -259,7 +254,7 @@ impl World {
                     assert!(self.settled.remove(page).is_some(), "{page:?} was not settled");
                 }
             }
-            Fact::FormatEnabled { .. } => self.ranked_since = Some(self.now),
+            Fact::FormatEnabled { .. } => panic!("the state has the newest format"),
             Fact::EpochStarted { .. }
             | Fact::PageCheckPlanned { .. }
             | Fact::WindowsEnded { .. }
@@ -276,10 +271,6 @@ impl World {
         let is_urgent = |id: &NotificationId| self.ranks[&id.page()] == Rank::Urgent;
         if ids.iter().any(is_urgent) {
             self.urgent_at.insert(self.contacts[&ids[0]], self.now);
-            return;
-        }
-        // A window from before that holds back everything.
-        if self.ranked_since.is_none_or(|since| self.now.since(since) < BUNDLE_WINDOW) {
             return;
         }
         for (id, due) in &self.due {
@@ -337,7 +328,7 @@ proptest! {
 
     #[test]
     fn messages_go_once_and_pages_settle_once(batches in batches()) {
-        let mut world = World { now: Timestamp::from_millis(1_000_000_000_000), ..World::default() };
+        let mut world = World { now: Timestamp::from_millis(1_000_000_000_000), state: new_state(), ..World::default() };
         for (pause_ms, ops) in batches {
             world.now = world.now.plus(Duration::from_millis(pause_ms));
             let inputs: Vec<_> = ops.into_iter().filter_map(|op| world.input(op)).collect();

@@ -1,6 +1,7 @@
 //! Scripts: each step has a time, inputs and the expected facts.
 
 mod deferred;
+mod migration;
 mod order;
 mod reports;
 mod slow_provider;
@@ -29,11 +30,6 @@ fn sent(ids: &'static str) -> In {
     In::Outcome(ids, US, AttemptOutcome::Sent { receipt: Arc::from("250 ok") })
 }
 
-/// From now on, notifications have ranks, and reports of providers are awaited.
-fn format_4() -> In {
-    In::Said(Said::FormatEnabled { format: 4, at: at(0.0) })
-}
-
 fn retry(ids: &'static str) -> In {
     In::Outcome(ids, US, AttemptOutcome::Retry { after: None, reason: Arc::from("refused") })
 }
@@ -56,7 +52,12 @@ fn at(seconds: f64) -> Timestamp {
 
 /// Runs a script: (seconds, inputs, facts). Every message must have ended after it if `drained`.
 fn check(name: &str, drained: bool, script: Vec<(f64, Vec<In>, &str)>) {
-    let mut state = State::default();
+    check_from(new_state(), name, drained, script);
+}
+
+/// Runs a script on this state, and returns its facts.
+fn check_from(mut state: State, name: &str, drained: bool, script: Vec<(f64, Vec<In>, &str)>) -> Vec<Fact> {
+    let mut facts = Vec::new();
     for (seconds, ins, expected) in script {
         let now = at(seconds);
         let inputs: Vec<_> = ins
@@ -81,8 +82,10 @@ fn check(name: &str, drained: bool, script: Vec<(f64, Vec<In>, &str)>) {
         let decision = step(&state, &inputs, now);
         assert_eq!(show(&decision.facts), expected, "{name}, at {seconds} s");
         state = decision.state;
+        facts.extend(decision.facts);
     }
     assert_eq!(state.notifications.is_empty() && state.pages.is_empty(), drained, "{name}: {state:#?}");
+    facts
 }
 
 #[test]
@@ -341,12 +344,6 @@ fn fates_that_are_unknown() {
             (60.0, vec![sent("1-0")], "sent 1-0; reached 1"),
         ],
     );
-    let format = || In::Said(Said::FormatEnabled { format: 2, at: at(0.0) });
-    check(
-        "the format is that of the incidents stage, taken over once",
-        true,
-        vec![(0.0, vec![format()], "format 2"), (1.0, vec![format()], "")],
-    );
     let epoch = || In::Said(Said::EpochStarted { epoch: 1, at: at(9.0) });
     check(
         "a restored backup: what a clock that may be wrong says to be due later is not sent either",
@@ -454,7 +451,7 @@ fn a_storm_in_numbers() {
         channels: vec![(EMAIL, 4), (HOOK, 1_000)],
         leaves: Arc::default(),
     });
-    let first = step(&State::default(), &inputs, at(0.0));
+    let first = step(&new_state(), &inputs, at(0.0));
     let pages = first.state.counts.pages;
     let claims = |decision: &Decision| {
         let claims = decision.facts.iter().filter_map(|fact| match fact {

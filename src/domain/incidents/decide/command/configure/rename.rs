@@ -6,7 +6,6 @@ use pd_base::kind::Kind;
 
 use super::super::{check, heartbeat, maintenance, object, policy, schedule, service, team};
 use crate::command::{PolicyChange, Rejection, ServiceChange};
-use crate::format::DAILY_LIFE;
 use crate::forward::Forward;
 use crate::heartbeat::HeartbeatChange;
 use crate::id::ObjectId;
@@ -26,7 +25,6 @@ pub(super) fn apply(
     id: ObjectId,
     new: &Arc<str>,
 ) -> Result<(), Rejection> {
-    check::format(draft, DAILY_LIFE)?;
     let (name, new) = (Some(new.clone()), new.clone());
     let done = match kind {
         Kind::Team => team::update(draft, id.into(), &TeamChange { name, ..Default::default() }),

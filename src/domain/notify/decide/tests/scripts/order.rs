@@ -11,7 +11,7 @@ fn an_urgent_page_never_waits_for_an_ordinary_one() {
         "a bundling window holds back only what is not more urgent",
         false,
         vec![
-            (0.0, vec![format_4(), Page(3, MAIL, &[]), Offer(US, ROOM)], "format 4; page 3; us claims 3-0"),
+            (0.0, vec![Page(3, MAIL, &[]), Offer(US, ROOM)], "page 3; us claims 3-0"),
             (1.0, vec![sent("3-0")], "sent 3-0; reached 3"),
             (40.0, vec![Low(1, MAIL), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (41.0, vec![Low(2, MAIL), Offer(US, ROOM)], "page 2"),
@@ -23,19 +23,10 @@ fn an_urgent_page_never_waits_for_an_ordinary_one() {
         ],
     );
     check(
-        "before format 4, it held back everything",
-        false,
-        vec![
-            (0.0, vec![Low(1, MAIL), Offer(US, ROOM)], "page 1; us claims 1-0"),
-            (1.0, vec![Low(11, MAIL), Page(21, MAIL, &[]), Offer(US, ROOM)], "page 11; page 21"),
-            (30.0, vec![Offer(US, ROOM)], "us claims 21-0,11-0"),
-        ],
-    );
-    check(
         "a message that fails holds back nothing",
         false,
         vec![
-            (0.0, vec![format_4(), Page(3, MAIL, &[]), Offer(US, ROOM)], "format 4; page 3; us claims 3-0"),
+            (0.0, vec![Page(3, MAIL, &[]), Offer(US, ROOM)], "page 3; us claims 3-0"),
             (1.0, vec![Page(13, MAIL, &[]), Low(1, MAIL), Offer(US, ROOM)], "page 13; page 1"),
             (2.0, vec![permanent("3-0"), Offer(US, ROOM)], "failed 3-0; unreached 3; us claims 13-0,1-0"),
         ],
@@ -74,7 +65,7 @@ fn a_reminder_is_not_the_first_page_of_its_service() {
         "it waits, and the page after it does not",
         false,
         vec![
-            (0.0, vec![format_4(), Page(2, MAIL, &[]), Offer(US, ROOM)], "format 4; page 2; us claims 2-0"),
+            (0.0, vec![Page(2, MAIL, &[]), Offer(US, ROOM)], "page 2; us claims 2-0"),
             (1.0, vec![reminder(), Offer(US, ROOM)], "page 1"),
             (2.0, vec![Page(11, MAIL, &[]), Offer(US, ROOM)], "page 11; us claims 11-0"),
             (30.0, vec![Offer(US, ROOM)], "us claims 1-0"),
@@ -90,8 +81,8 @@ fn one_call_tells_all() {
         vec![
             (
                 0.0,
-                vec![format_4(), Page(1, &[(0, CALL)], &[]), Page(2, &[(0, CALL)], &[]), Offer(US, ROOM)],
-                "format 4; page 1; page 2; us claims 1-0,2-0",
+                vec![Page(1, &[(0, CALL)], &[]), Page(2, &[(0, CALL)], &[]), Offer(US, ROOM)],
+                "page 1; page 2; us claims 1-0,2-0",
             ),
             (1.0, vec![sent("1-0,2-0")], "sent 1-0; sent 2-0; reached 1; reached 2"),
             (30.0, vec![Page(3, &[(0, CALL)], &[]), Offer(US, ROOM)], "page 3"),
@@ -109,8 +100,7 @@ struct Phone {
 
 impl Phone {
     fn new() -> Self {
-        let format = Input::Incidents(Said::FormatEnabled { format: 4, at: at(0.0) });
-        let state = step(&State::default(), &[format], at(0.0)).state;
+        let state = new_state();
         Self { state, pages: 0, outcome: AttemptOutcome::Sent { receipt: Arc::from("SM") } }
     }
 

@@ -2,12 +2,12 @@
 
 use super::*;
 
-fn sent_as(ids: &'static str, receipt: &str) -> In {
+pub(super) fn sent_as(ids: &'static str, receipt: &str) -> In {
     In::Outcome(ids, US, AttemptOutcome::Sent { receipt: Arc::from(receipt) })
 }
 
 /// A report about the incident and the user of this page.
-fn undelivered(n: u64, receipt: &str) -> In {
+pub(super) fn undelivered(n: u64, receipt: &str) -> In {
     let (number, user, receipt) = (IncidentNumber::new(n), user(n / 1_000), Arc::from(receipt));
     In::Said(Said::DeliveryFailed { number, user, receipt, at: at(0.0) })
 }
@@ -18,11 +18,7 @@ fn the_next_contact_method_is_used_at_once_and_then_the_next_level() {
         "a text message, then a call; a report that is repeated changes nothing",
         true,
         vec![
-            (
-                0.0,
-                vec![format_4(), Page(1, &[(0, SMS), (600, CALL)], &[HOOK]), Offer(US, ROOM)],
-                "format 4; page 1; us claims 1-0",
-            ),
+            (0.0, vec![Page(1, &[(0, SMS), (600, CALL)], &[HOOK]), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (1.0, vec![sent_as("1-0", "SM1")], "sent 1-0; reached 1"),
             (2.0, vec![undelivered(1, "SM2"), undelivered(2, "SM1")], ""),
             (
@@ -40,8 +36,8 @@ fn the_next_contact_method_is_used_at_once_and_then_the_next_level() {
         vec![
             (
                 0.0,
-                vec![format_4(), Page(1, &[(0, SMS), (0, CALL)], &[]), Offer(US, ROOM)],
-                "format 4; page 1; us claims 1-0; us claims 1-1",
+                vec![Page(1, &[(0, SMS), (0, CALL)], &[]), Offer(US, ROOM)],
+                "page 1; us claims 1-0; us claims 1-1",
             ),
             (1.0, vec![sent_as("1-0", "SM1")], "sent 1-0; reached 1"),
             (2.0, vec![undelivered(1, "SM1")], "undelivered 1"),
@@ -58,8 +54,8 @@ fn nothing_more_is_sent_while_another_message_may_arrive() {
         vec![
             (
                 0.0,
-                vec![format_4(), Page(1, &[(0, EMAIL), (0, SMS), (60, EMAIL)], &[]), Offer(US, ROOM)],
-                "format 4; page 1; us claims 1-0; us claims 1-1",
+                vec![Page(1, &[(0, EMAIL), (0, SMS), (60, EMAIL)], &[]), Offer(US, ROOM)],
+                "page 1; us claims 1-0; us claims 1-1",
             ),
             (1.0, vec![sent("1-0"), sent_as("1-1", "SM1")], "sent 1-0; reached 1; sent 1-1"),
             (2.0, vec![undelivered(1, "SM1")], "undelivered 1"),
@@ -73,8 +69,8 @@ fn nothing_more_is_sent_while_another_message_may_arrive() {
         vec![
             (
                 0.0,
-                vec![format_4(), Page(1, &[(0, SMS), (0, CALL)], &[]), Offer(US, ROOM)],
-                "format 4; page 1; us claims 1-0; us claims 1-1",
+                vec![Page(1, &[(0, SMS), (0, CALL)], &[]), Offer(US, ROOM)],
+                "page 1; us claims 1-0; us claims 1-1",
             ),
             (1.0, vec![sent_as("1-0", "SM1"), sent_as("1-1", "CA1")], "sent 1-0; reached 1; sent 1-1"),
             (2.0, vec![undelivered(1, "SM1")], "undelivered 1"),
@@ -89,26 +85,10 @@ fn reports_are_awaited_for_an_hour() {
         "later ones change nothing, and the page is forgotten",
         true,
         vec![
-            (
-                0.0,
-                vec![format_4(), Page(1, &[(0, SMS)], &[]), Offer(US, ROOM)],
-                "format 4; page 1; us claims 1-0",
-            ),
+            (0.0, vec![Page(1, &[(0, SMS)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (1.0, vec![sent_as("1-0", "SM1")], "sent 1-0; reached 1"),
             (3_601.0, vec![undelivered(1, "SM1")], ""),
             (3_602.0, vec![Page(2, &[], &[])], "page 2; unreached 2"),
-        ],
-    );
-    check(
-        "not before the installation has switched to the format that has them",
-        true,
-        vec![
-            (0.0, vec![Page(1, &[(0, SMS), (60, CALL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
-            (1.0, vec![sent_as("1-0", "SM1")], "sent 1-0; reached 1"),
-            (2.0, vec![format_4(), undelivered(1, "SM1")], "format 4"),
-            (60.0, vec![Offer(US, ROOM)], "us claims 1-1"),
-            (61.0, vec![sent_as("1-1", "CA1")], "sent 1-1"),
-            (62.0, vec![undelivered(1, "CA1")], "undelivered 1"),
         ],
     );
 }
@@ -119,11 +99,7 @@ fn each_page_of_a_bundle_continues() {
         "two incidents in one text message",
         true,
         vec![
-            (
-                0.0,
-                vec![format_4(), Page(1, &[(0, SMS)], &[]), Offer(US, ROOM)],
-                "format 4; page 1; us claims 1-0",
-            ),
+            (0.0, vec![Page(1, &[(0, SMS)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (1.0, vec![sent_as("1-0", "SM1")], "sent 1-0; reached 1"),
             (
                 2.0,
@@ -153,11 +129,7 @@ fn nothing_is_sent_for_a_page_from_before_a_restore() {
         "its incident escalates instead",
         true,
         vec![
-            (
-                0.0,
-                vec![format_4(), Page(1, &[(0, SMS), (60, EMAIL)], &[HOOK]), Offer(US, ROOM)],
-                "format 4; page 1; us claims 1-0",
-            ),
+            (0.0, vec![Page(1, &[(0, SMS), (60, EMAIL)], &[HOOK]), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (1.0, vec![sent_as("1-0", "SM1")], "sent 1-0; reached 1"),
             (9.0, vec![epoch()], "epoch 1; unknown 1-1"),
             (10.0, vec![undelivered(1, "SM1"), Offer(US, ROOM)], "undelivered 1; unreached 1 unknown"),

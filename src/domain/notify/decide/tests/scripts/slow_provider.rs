@@ -9,7 +9,7 @@ fn the_next_contact_method_starts_while_the_first_outcome_is_awaited() {
         "two silent providers, of which the first answers late",
         false,
         vec![
-            (0.0, vec![format_4(), page(), Offer(US, ROOM)], "format 4; page 1; us claims 1-0"),
+            (0.0, vec![page(), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (9.9, vec![Offer(US, ROOM)], ""),
             (10.0, vec![Offer(US, ROOM)], "advance 1-2; us claims 1-2"),
             (19.9, vec![Offer(US, ROOM)], ""),
@@ -21,7 +21,7 @@ fn the_next_contact_method_starts_while_the_first_outcome_is_awaited() {
         "an answer in time",
         false,
         vec![
-            (0.0, vec![format_4(), page(), Offer(US, ROOM)], "format 4; page 1; us claims 1-0"),
+            (0.0, vec![page(), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (9.0, vec![sent("1-0")], "sent 1-0; reached 1"),
             (60.0, vec![Offer(US, ROOM)], ""),
         ],
@@ -29,7 +29,7 @@ fn the_next_contact_method_starts_while_the_first_outcome_is_awaited() {
     check(
         "a message that never gets its turn",
         false,
-        vec![(0.0, vec![format_4(), page()], "format 4; page 1"), (10.0, vec![], "advance 1-2")],
+        vec![(0.0, vec![page()], "page 1"), (10.0, vec![], "advance 1-2")],
     );
 }
 
@@ -39,7 +39,7 @@ fn the_delays_of_rules_and_bundles_are_no_silence() {
         "a first rule with a delay",
         false,
         vec![
-            (0.0, vec![format_4(), Page(1, &[(60, EMAIL), (300, SMS)], &[])], "format 4; page 1"),
+            (0.0, vec![Page(1, &[(60, EMAIL), (300, SMS)], &[])], "page 1"),
             (60.0, vec![Offer(US, ROOM)], "us claims 1-0"),
             (69.0, vec![], ""),
             (70.0, vec![], "advance 1-1"),
@@ -49,11 +49,7 @@ fn the_delays_of_rules_and_bundles_are_no_silence() {
         "a call that waits for the line",
         false,
         vec![
-            (
-                0.0,
-                vec![format_4(), Page(1, &[(0, CALL)], &[]), Offer(US, ROOM)],
-                "format 4; page 1; us claims 1-0",
-            ),
+            (0.0, vec![Page(1, &[(0, CALL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (1.0, vec![sent("1-0"), Page(2, &[(0, CALL), (300, SMS)], &[])], "sent 1-0; reached 1; page 2"),
             (59.0, vec![Offer(US, ROOM)], ""),
             (60.0, vec![Offer(US, ROOM)], "us claims 2-0"),
@@ -69,7 +65,7 @@ fn a_late_turn_does_not_begin_the_wait_again() {
         "its turn comes when the messages before it time out",
         false,
         vec![
-            (0.0, vec![format_4(), page()], "format 4; page 1"),
+            (0.0, vec![page()], "page 1"),
             (9.9, vec![Offer(US, ROOM)], "us claims 1-0"),
             (10.0, vec![], "advance 1-1"),
             (19.9, vec![Offer(US, ROOM)], "us claims 1-1"),
@@ -80,7 +76,7 @@ fn a_late_turn_does_not_begin_the_wait_again() {
         "and it is postponed",
         false,
         vec![
-            (0.0, vec![format_4(), page()], "format 4; page 1"),
+            (0.0, vec![page()], "page 1"),
             (9.8, vec![Offer(US, ROOM)], "us claims 1-0"),
             (9.9, vec![retry("1-0")], "postpone 1-0 700ms"),
             (10.0, vec![], "advance 1-1"),
@@ -90,7 +86,7 @@ fn a_late_turn_does_not_begin_the_wait_again() {
         "the contact method after one that failed has its own time",
         false,
         vec![
-            (0.0, vec![format_4(), page(), Offer(US, ROOM)], "format 4; page 1; us claims 1-0"),
+            (0.0, vec![page(), Offer(US, ROOM)], "page 1; us claims 1-0"),
             (9.0, vec![permanent("1-0"), Offer(US, ROOM)], "failed 1-0; advance 1-1; us claims 1-1"),
             (10.0, vec![], ""),
             (19.0, vec![], "advance 1-2"),

@@ -1,0 +1,183 @@
+//! Storage formats: which ones this release runs, and which one each operation needs.
+//!
+//! A server stops at a fact that it does not know, so new facts may be written only after every server can read them.
+//! The journal records that moment as `FormatEnabled`.
+//!
+//! The rules run in [`NEWEST`], and in [`PREVIOUS`] until a rolling upgrade is finished. Data in an older format is
+//! replayed by the `legacy` module, and the first decision migrates it to [`PREVIOUS`].
+//!
+//! | Format | Release | Added |
+//! |---|---|---|
+//! | 1 | 0.1.0 | |
+//! | 2 | | `FormatEnabled`, idempotency keys for events |
+//! | 3 | | link revocation, key rotation |
+//! | 4 | | more channels, team channels, webhook subscriptions, notification ranks, delivery reports |
+//! | 5 | 0.2.0 | integration settings, change events, forwards, cron heartbeats, swaps, shadow rules |
+//! | 6 | 0.3.0 | replies in the journal, event ordering, sessions, time off, Web Push, compressed SQLite entries |
+//! | 7 | 0.4.0 | see [`Operation::min_format`] |
+
+pub(crate) mod legacy;
+
+use crate::command::{Operation, Rejection};
+
+/// The format of data that has no `FormatEnabled` fact.
+pub const FIRST: u16 = 1;
+
+/// The oldest format that the rules run in.
+pub const PREVIOUS: u16 = 6;
+
+/// The oldest release that reads [`PREVIOUS`], and therefore the oldest that can share a store with this one.
+pub const PREVIOUS_RELEASE: &str = "0.3.0";
+
+/// The format of new installations.
+pub const NEWEST: u16 = 7;
+
+/// The format for a stored or reported number. The first release recorded none, which reads as 0.
+pub fn of(recorded: u16) -> u16 {
+    recorded.max(FIRST)
+}
+
+/// Whether data in this format must be migrated before the rules can run on it.
+pub fn is_legacy(format: u16) -> bool {
+    format < PREVIOUS
+}
+
+/// Checks that every server that may run on data in format `current` understands an operation that needs format `needed`.
+///
+/// # Errors
+/// The rolling upgrade has not been finished.
+pub fn check(needed: u16, current: u16) -> Result<(), Rejection> {
+    // Legacy data is migrated before the operation is decided.
+    let current = current.max(PREVIOUS);
+    if needed <= current {
+        return Ok(());
+    }
+    let error = format!(
+        "this requires storage format {needed}, but the data is in format {current}: upgrade every server, then run \
+         `pd store upgrade`"
+    );
+    Err(Rejection::Invalid { errors: vec![error] })
+}
+
+impl Operation {
+    /// The oldest format in which this release submits the operation.
+    ///
+    /// A new operation needs [`NEWEST`]. So does a new field or variant inside an existing one, because a server of the
+    /// previous release would drop the field silently.
+    pub fn min_format(&self) -> u16 {
+        match self {
+            Self::Bootstrap(_) | Self::EnableFormat { .. } => FIRST,
+            Self::Answer { operations, .. } => {
+                operations.iter().map(Self::min_format).fold(PREVIOUS, u16::max)
+            }
+            Self::RevokeLinks
+            | Self::RenewUserKeys(_)
+            | Self::CreateIncident(_)
+            | Self::UpdateIncidents(_)
+            | Self::AddNote { .. }
+            | Self::Snooze { .. }
+            | Self::Merge { .. }
+            | Self::RequestResponders { .. }
+            | Self::CancelResponders { .. }
+            | Self::ReplyToRequest { .. }
+            | Self::ChangeSubscribers { .. }
+            | Self::UpdateStatus { .. }
+            | Self::EditNote { .. }
+            | Self::DeleteNote { .. }
+            | Self::AddLink { .. }
+            | Self::RemoveLink { .. }
+            | Self::Undo
+            | Self::ResolveAlerts { .. }
+            | Self::CreateUser(_)
+            | Self::UpdateUser { .. }
+            | Self::DeleteUser { .. }
+            | Self::CreateContactMethod { .. }
+            | Self::UpdateContactMethod { .. }
+            | Self::DeleteContactMethod { .. }
+            | Self::CreateNotificationRule { .. }
+            | Self::UpdateNotificationRule { .. }
+            | Self::DeleteNotificationRule { .. }
+            | Self::CreateService(_)
+            | Self::UpdateService { .. }
+            | Self::DeleteService { .. }
+            | Self::CreateIntegration { .. }
+            | Self::UpdateIntegration { .. }
+            | Self::DeleteIntegration { .. }
+            | Self::CreatePolicy(_)
+            | Self::UpdatePolicy { .. }
+            | Self::DeletePolicy { .. }
+            | Self::CreateSchedule(_)
+            | Self::UpdateSchedule { .. }
+            | Self::DeleteSchedule { .. }
+            | Self::CreateOverride { .. }
+            | Self::DeleteOverride { .. }
+            | Self::IssueFeed(_)
+            | Self::RevokeFeed { .. }
+            | Self::CreateCalendar(_)
+            | Self::UpdateCalendar { .. }
+            | Self::DeleteCalendar { .. }
+            | Self::IssueToken(_)
+            | Self::RevokeToken { .. }
+            | Self::SetRules { .. }
+            | Self::CreateWindow(_)
+            | Self::UpdateWindow { .. }
+            | Self::EndWindow { .. }
+            | Self::DeleteWindow { .. }
+            | Self::CreateHeartbeat(_)
+            | Self::UpdateHeartbeat { .. }
+            | Self::DeleteHeartbeat { .. }
+            | Self::CreateTeam(_)
+            | Self::UpdateTeam { .. }
+            | Self::DeleteTeam { .. }
+            | Self::Save { .. }
+            | Self::Delete { .. }
+            | Self::ReportUndelivered { .. }
+            | Self::TestContactMethods { .. }
+            | Self::VerifyContactMethod { .. }
+            | Self::Configure(_)
+            | Self::SwapShifts { .. }
+            | Self::RateIncident { .. }
+            | Self::AdvanceForward(_)
+            | Self::ReceiveAnswer(_)
+            | Self::ChangeConsent { .. }
+            | Self::ChangePoll { .. }
+            | Self::ChooseLastResort { .. }
+            | Self::ReplaceRoutingKey { .. }
+            | Self::RecordActivity(_)
+            | Self::SetPreferences { .. }
+            | Self::SwapTurns { .. }
+            | Self::GoAway { .. }
+            | Self::ComeBack { .. }
+            | Self::RecordCalendar { .. }
+            | Self::AskForCover(_)
+            | Self::AcceptCover { .. }
+            | Self::WithdrawCover { .. }
+            | Self::LeaveHandoffNote { .. }
+            | Self::ReportWeek { .. }
+            | Self::IssueCode { .. }
+            | Self::CountWrongCode { .. }
+            | Self::SignInByCode { .. }
+            | Self::SignInByProvider(_)
+            | Self::ChangeRotation { .. }
+            | Self::Offboard { .. }
+            | Self::AddDevice { .. }
+            | Self::ImportOverride { .. } => PREVIOUS,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn operations_of_the_newest_format_are_rejected_until_the_upgrade_is_finished() {
+        for (needed, current) in [(PREVIOUS, 0), (PREVIOUS, PREVIOUS), (PREVIOUS, NEWEST), (NEWEST, NEWEST)] {
+            assert_eq!(check(needed, current), Ok(()), "{needed} in {current}");
+        }
+        for current in [0, PREVIOUS] {
+            let error = check(NEWEST, current).unwrap_err().to_string();
+            assert!(error.contains("run `pd store upgrade`"), "{error}");
+        }
+    }
+}

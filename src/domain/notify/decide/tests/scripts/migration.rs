@@ -1,0 +1,52 @@
+//! Journals of formats 1 to 3: replay keeps their meaning, and the first decision migrates the state.
+
+use super::reports::{sent_as, undelivered};
+use super::*;
+use crate::format::NEWEST;
+use crate::notify::{evolve, snapshot};
+
+/// The state that the facts of a script lead to when a journal in the first format contains them.
+fn legacy_state(script: Vec<(f64, Vec<In>, &str)>) -> State {
+    let mut state = State::default();
+    for fact in check_from(new_state(), "before the migration", false, script) {
+        if !matches!(fact, Fact::PageCheckPlanned { .. } | Fact::MessageNoted(_)) {
+            evolve(&mut state, &fact);
+        }
+    }
+    assert_eq!(snapshot::restore(snapshot::records(&state)), state);
+    state
+}
+
+#[test]
+fn the_format_follows_the_incidents_stage_and_never_goes_back() {
+    let enable = |format| vec![In::Said(Said::FormatEnabled { format, at: at(0.0) })];
+    let script =
+        vec![(0.0, enable(2), "format 6"), (1.0, enable(NEWEST), "format 7"), (2.0, enable(NEWEST), "")];
+    check_from(State::default(), "formats", true, script);
+}
+
+#[test]
+fn a_legacy_bundling_window_holds_back_urgent_pages_until_it_ends() {
+    const MAIL: &[(u64, Channel)] = &[(0, EMAIL)];
+    let state = legacy_state(vec![(0.0, vec![Low(1, MAIL), Offer(US, ROOM)], "page 1; us claims 1-0")]);
+    let script = vec![
+        (1.0, vec![Low(11, MAIL), Page(21, MAIL, &[]), Offer(US, ROOM)], "format 6; page 11; page 21"),
+        (30.0, vec![Offer(US, ROOM)], "us claims 21-0,11-0"),
+    ];
+    check_from(state, "window", false, script);
+}
+
+#[test]
+fn delivery_reports_count_only_for_messages_sent_after_the_migration() {
+    let state = legacy_state(vec![
+        (0.0, vec![Page(1, &[(0, SMS), (60, CALL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
+        (1.0, vec![sent_as("1-0", "SM1")], "sent 1-0; reached 1"),
+    ]);
+    let script = vec![
+        (2.0, vec![undelivered(1, "SM1")], "format 6"),
+        (60.0, vec![Offer(US, ROOM)], "us claims 1-1"),
+        (61.0, vec![sent_as("1-1", "CA1")], "sent 1-1"),
+        (62.0, vec![undelivered(1, "CA1")], "undelivered 1"),
+    ];
+    check_from(state, "reports", true, script);
+}

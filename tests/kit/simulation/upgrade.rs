@@ -1,0 +1,41 @@
+//! Upgrades the storage format, with extra faults around both steps: the migration at startup and `pd store upgrade`.
+
+use std::sync::Arc;
+
+use pd_domain::command::{Actor, CommandResult, Operation};
+use pd_domain::format::NEWEST;
+
+use super::fault_schedule::inject;
+use super::plan::FaultKind;
+use super::rng::Rng;
+use super::simulation_run::SimulationRun;
+
+const FAULTS: [FaultKind; 5] =
+    [FaultKind::Crash, FaultKind::Freeze, FaultKind::Isolation, FaultKind::StoreFaults, FaultKind::Journal];
+
+pub(super) async fn run(simulation: Arc<SimulationRun>) {
+    let chance = simulation.chance.fork();
+    let turn = simulation.wake_order.turn();
+    disturb(Arc::clone(&simulation), chance.fork()).await;
+    simulation.clock.sleep(chance.millis(20_000, 180_000)).await;
+    tokio::spawn(disturb(Arc::clone(&simulation), chance.fork()));
+    while simulation.elapsed() < simulation.plan.ends_at {
+        simulation.clock.sleep(chance.millis(100, 3_000)).await;
+        let Some((_, door)) = simulation.random_door(&chance) else { continue };
+        simulation.trace.log("owner", 0, || "enables the newest format".to_owned());
+        let operation = Operation::EnableFormat { format: NEWEST };
+        let result = door.gate.within(door.commands.submit(Actor::SERVER, None, operation)).await;
+        turn.wait().await;
+        if matches!(result, Some(Ok(CommandResult::Done(_)))) {
+            return;
+        }
+    }
+}
+
+/// Injects a few faults within the seconds that a step of the upgrade takes.
+async fn disturb(simulation: Arc<SimulationRun>, chance: Rng) {
+    for _ in 0..3 {
+        simulation.clock.sleep(chance.millis(1, 2_500)).await;
+        tokio::spawn(inject(Arc::clone(&simulation), *chance.pick(&FAULTS), chance.fork()));
+    }
+}
