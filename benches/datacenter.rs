@@ -77,7 +77,7 @@ fn report(figures: &Figures, installation: &Installation) -> bool {
 }
 
 fn on_patroni(pace: &Pace) -> ExitCode {
-    let Some(patroni) = Patroni::start() else { return ExitCode::FAILURE };
+    let patroni = Patroni::start();
     let mut installation = Installation::on_postgres(&patroni.new_url(), "");
     let figures = [
         on_postgres::kill_server(&mut installation, pace),

@@ -135,7 +135,6 @@ fn every_command_of_the_pages_on_shared_stores_parses() {
 #[test]
 fn configuration_files_in_the_guides_can_be_applied() {
     let rig = Rig::start();
-    rig.apply(&serde_json::json!({}));
     for block in blocks_of_pages(&["docs/notifications.md", "docs/senders.md"], "toml config") {
         fs::write(rig.home().join("page.toml"), block).unwrap();
         rig.ok(&["apply", "-f", rig.home().join("page.toml").to_str().unwrap()]);

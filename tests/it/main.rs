@@ -1,13 +1,10 @@
-//! One test binary: it links once, and a filter by module name picks a part.
+//! The integration tests that need only Rust and a C compiler. They share one binary, so that it is linked once.
 
 mod api;
 mod architecture;
 mod archive;
-mod cassandra;
 mod cli;
-mod cluster;
 mod crash;
-mod datacenter;
 mod deliver;
 mod docs;
 mod e2e;
@@ -16,7 +13,6 @@ mod journal;
 mod limits;
 mod moving_in;
 mod offline;
-mod postgres;
 mod production;
 mod purge;
 mod released;

@@ -5,7 +5,11 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 pub mod archived;
+pub mod authority;
 pub mod bench;
+pub mod conformance;
+pub mod office;
+pub mod purge_fixture;
 pub mod cluster;
 pub mod datacenter;
 pub mod doubles;

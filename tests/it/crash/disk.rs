@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use pd_kit::rig::disk::{Disk, SIZE_MIB};
+use pd_kit::conformance::stores::noise;
 use base64::Engine as _;
 use pd_kit::rig::event;
 use pd_kit::rig::http::Response;
@@ -12,74 +14,13 @@ use pd_kit::rig::load::SentEvent;
 use serde_json::json;
 
 use super::fixture::Fixture;
-use crate::journal::stores::noise;
 
-const SIZE_MIB: usize = 48;
+
 /// The space that intake leaves to the stages.
 const FREE_DISK: &str = "[limits]\nfree_disk = \"8MiB\"\n";
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// A small file system in memory, unmounted when dropped.
-pub(crate) struct Disk {
-    parent: tempfile::TempDir,
-}
 
-impl Disk {
-    /// `None`, after a line on standard error, where mounting is not permitted. In CI it must be.
-    pub(crate) fn mount(test: &str) -> Option<Self> {
-        let disk = Self { parent: tempfile::Builder::new().prefix("pd-disk").tempdir().unwrap() };
-        fs::create_dir(disk.path()).unwrap();
-        let output = Command::new("mount")
-            .args(["-t", "tmpfs", "-o", &format!("size={SIZE_MIB}m,mode=0700"), "pd-test"])
-            .arg(disk.path())
-            .output();
-        match output {
-            Ok(output) if output.status.success() => Some(disk),
-            refused => {
-                let required = std::env::var_os("CI").is_some() && rustix::process::geteuid().is_root();
-                assert!(!required, "cannot mount: {refused:?}");
-                #[expect(clippy::print_stderr, reason = "a test that is left out says so")]
-                {
-                    eprintln!("{test}: left out, mounting a tmpfs is not permitted here");
-                }
-                None
-            }
-        }
-    }
-
-    pub(crate) fn path(&self) -> PathBuf {
-        self.parent.path().join("disk")
-    }
-
-    fn remount(&self, how: &str) {
-        let status = Command::new("mount").args(["-o", &format!("remount,{how}")]).arg(self.path()).status();
-        assert!(status.unwrap().success(), "remount,{how}");
-    }
-
-    /// Writes until the disk is full.
-    pub(crate) fn fill(&self) {
-        let chunk = vec![b'.'; 64 << 10];
-        let mut bytes = Vec::new();
-        while fs::write(self.ballast(), &bytes).is_ok() {
-            bytes.extend_from_slice(&chunk);
-        }
-    }
-
-    pub(crate) fn free_space(&self) {
-        fs::remove_file(self.ballast()).unwrap();
-    }
-
-    fn ballast(&self) -> PathBuf {
-        self.path().join("ballast")
-    }
-}
-
-impl Drop for Disk {
-    fn drop(&mut self) {
-        // Fails only if it was never mounted.
-        let _ = Command::new("umount").arg("--lazy").arg(self.path()).output();
-    }
-}
 
 fn world_on(disk: &Path) -> Fixture {
     let mut world = Fixture::prepare(FREE_DISK);

@@ -17,7 +17,7 @@ use pd_store::sqlite::archive::SqliteArchive;
 use pd_store::sqlite::journal::{Options, SqliteStore, copy_file};
 use serde_json::Value;
 
-use crate::purge::fixture::Fixture;
+use pd_kit::purge_fixture::Fixture;
 
 /// A configuration with all journals in one file.
 const ONE_FILE: &str = "[store]\ndoors = \"sqlite:pd.db\"\n";

@@ -12,7 +12,6 @@ fn a_replaced_key_works_until_its_overlap_ends() {
     let mut rig = Rig::prepare("");
     rig.control_clock();
     rig.up();
-    rig.apply(&json!({}));
     let old = rig.add_integration(&["webhook"]);
     let rotate = |overlap: &str| {
         let command =

@@ -29,7 +29,6 @@ impl Drop for Running {
 /// Starts a server, and waits until its data have the newest format.
 fn start(config: &str) -> Rig {
     let rig = Rig::start_with(config);
-    rig.apply(&json!({}));
     rig
 }
 

@@ -26,7 +26,6 @@ fn each_miss_is_there_with_its_cause() {
     };
     rig.stop_clock_at("1800000000");
     rig.up();
-    rig.apply(&json!({}));
     let promise = |rig: &Rig| rig.get("/reports/promise?since=2027-01-01T00:00:00Z").json()["promise"].take();
     assert_eq!(rig.trigger("reaches nobody").status, 202);
     rig.wait_until_idle();

@@ -10,7 +10,7 @@ use pd_store::archive::{Archive as _, Filter};
 use pd_store::journal::{JournalName, JournalStore};
 use uuid::Uuid;
 
-use super::fixture::Fixture;
+use pd_kit::purge_fixture::Fixture;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 

@@ -11,7 +11,7 @@ use pd_pipeline::pacer::{Error, Job, Pace, Pacer, Settings};
 use pd_store::journal::{JournalName, JournalStore};
 use tokio_util::sync::CancellationToken;
 
-use super::fixture::TestClock;
+use pd_kit::purge_fixture::TestClock;
 
 /// A job that reads for ever.
 struct ReadingJob(Arc<dyn JournalStore>, &'static str);

@@ -9,7 +9,7 @@ use pd_pipeline::stage::Replica;
 use pd_store::journal::{JournalName, JournalStore, Seq, Snapshot};
 use tokio::sync::Notify as Signal;
 
-use super::fixture::Fixture;
+use pd_kit::purge_fixture::Fixture;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 

@@ -1,42 +1,12 @@
 //! What the app and the board refuse, and what they weigh.
 
+use pd_kit::office::{SCREENS, office, signed_in, status};
 use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::http::{Connection, Response};
 
-use super::sign_in::signed_in;
 use super::{Office, has};
 
-/// Those that need no incident.
-pub(super) const SCREENS: [&str; 12] = [
-    "/app/",
-    "/app/incidents",
-    "/app/on_call",
-    "/app/page",
-    "/app/services",
-    "/app/policies",
-    "/app/check",
-    "/app/reports",
-    "/app/reports?of=services",
-    "/app/reports?of=noise",
-    "/app/reports?of=promise",
-    "/app/me",
-];
 
-/// Bob is on call for `shop` this week, and Carol the next. Dan is in `backup`.
-pub(super) fn office() -> Office {
-    let office = Office::open("");
-    office.run(
-        "for name in bob carol dan; do pd user create \"$name <$name@example.org>\"; done
-        pd schedule create primary --weekly bob,carol; pd schedule create backup --weekly dan,carol
-        pd team create store bob carol dan
-        pd policy create ops primary backup --team store; pd service create shop --policy ops",
-    );
-    office
-}
-
-pub(super) fn status(office: &Office, number: u32) -> String {
-    office.run(&format!("pd show {number} --jq .status")).trim().to_owned()
-}
 
 fn get(office: &Office, browser: &Browser, path: &str, headers: &str) -> Response {
     let headers = format!("cookie: pd={}\r\n{headers}", browser.cookies["pd"]);

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use pd_kit::office::signed_in;
 use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::screen::Screen;
@@ -21,13 +22,6 @@ pub(super) fn ask_for_code(office: &Office, browser: &mut Browser, name: &str) -
     let page = browser.press(&page, "Send it by mail", &[("email", &format!("{name}@example.org"))]);
     let mail = office.told(name, "Sign in to pd with");
     (page, mail.lines().next().unwrap().rsplit(' ').next().unwrap().to_owned(), link(&mail, "/login/link/"))
-}
-
-pub(super) fn signed_in(office: &Office, name: &str) -> Browser {
-    let mut browser = Browser::default();
-    let page = browser.open(office.run(&format!("pd user login {name} --jq .url")).trim());
-    browser.press(&page, "Sign in", &[]).shows(200, &["Page somebody"]);
-    browser
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! Access to the one cluster of a test run: shared by many tests, or exclusive to one.
 
-use std::io::Write as _;
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -25,20 +24,20 @@ struct AccessState {
 static STATE: Mutex<AccessState> = Mutex::new(AccessState { sharing: 0, alone: false, waiting: 0 });
 static CHANGED: Condvar = Condvar::new();
 
-/// Waits for shared access; `None` if there is no cluster, after a line on standard error.
-pub fn shared() -> Option<Shared> {
-    let cluster = cluster()?;
+/// Waits for shared access.
+pub fn shared() -> Shared {
+    let cluster = cluster();
     let mut inside = lock_state();
     while inside.alone || inside.waiting > 0 {
         inside = wait(inside);
     }
     inside.sharing += 1;
-    Some(Shared(cluster))
+    Shared(cluster)
 }
 
-/// Waits for exclusive access, to break the cluster; `None` if there is none, after a line on standard error.
-pub fn alone() -> Option<Alone> {
-    let cluster = cluster()?;
+/// Waits for exclusive access, to break the cluster.
+pub fn alone() -> Alone {
+    let cluster = cluster();
     let mut inside = lock_state();
     inside.waiting += 1;
     while inside.alone || inside.sharing > 0 {
@@ -46,59 +45,20 @@ pub fn alone() -> Option<Alone> {
     }
     inside.waiting -= 1;
     inside.alone = true;
-    Some(Alone(cluster))
+    Alone(cluster)
 }
 
-/// As [`alone`], but only where packets can be dropped; `None` elsewhere, after a line on standard error.
-pub fn alone_with_partitions() -> Option<Alone> {
-    static SAID: OnceLock<()> = OnceLock::new();
-    let cluster = cluster()?;
-    if !cluster.network.can_part() {
-        let text = "tests of partitions: network namespaces need root and iproute2";
-        SAID.get_or_init(|| report_skipped(text, rustix::process::geteuid().is_root()));
-        return None;
-    }
+/// As [`alone`], for tests that drop packets.
+pub fn alone_with_partitions() -> Alone {
+    assert!(cluster().network.can_part(), "network partitions need root and iproute2");
     alone()
 }
 
-/// The cluster of this process, started by the first test that needs it.
-fn cluster() -> Option<&'static Cluster> {
-    static CLUSTER: OnceLock<Option<Cluster>> = OnceLock::new();
-    let started = CLUSTER.get_or_init(|| {
-        if !is_enabled() {
-            return None;
-        }
-        match Cluster::start(Speed::Start) {
-            Ok(cluster) => Some(cluster),
-            Err(text) => {
-                report_skipped(&format!("tests on Cassandra nodes: {text}"), true);
-                None
-            }
-        }
-    });
-    started.as_ref()
-}
-
-/// Whether tests on nodes run. `PD_TEST_CLUSTER=off` skips them, with one line on standard error.
-pub fn is_enabled() -> bool {
-    static WANTED: OnceLock<bool> = OnceLock::new();
-    *WANTED.get_or_init(|| {
-        let wanted = std::env::var("PD_TEST_CLUSTER").as_deref() != Ok("off");
-        if !wanted {
-            report_skipped("tests on Cassandra nodes, because PD_TEST_CLUSTER is off", false);
-        }
-        wanted
-    })
-}
-
-/// Prints one line about what is not run.
-///
-/// # Panics
-/// With `CI` in the environment, if `required`.
-pub fn report_skipped(text: &str, required: bool) {
-    assert!(!required || std::env::var_os("CI").is_none(), "{text}; with CI set they are required");
-    // Not by a macro: what a test prints with those is only shown when it fails.
-    let _ = writeln!(std::io::stderr(), "not run: {text}");
+/// The cluster of this process, started by the first test that needs it. Panics if a tool is missing.
+fn cluster() -> &'static Cluster {
+    static CLUSTER: OnceLock<Result<Cluster, String>> = OnceLock::new();
+    let started = CLUSTER.get_or_init(|| Cluster::start(Speed::Start));
+    started.as_ref().unwrap_or_else(|reason| panic!("cannot start Cassandra: {reason}"))
 }
 
 fn lock_state() -> MutexGuard<'static, AccessState> {

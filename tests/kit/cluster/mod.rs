@@ -1,17 +1,15 @@
 //! Five real Cassandra nodes in three datacenters, started once for all tests of a run, with failures to inject.
 //!
-//! A test that only uses the cluster starts with `let Some(cluster) = shared() else { return };`, one that breaks
-//! something with `let Some(cluster) = alone() else { return };`. Exclusive access excludes all other tests, and the
-//! cluster is repaired before the next one gets it. A benchmark starts its own with [`Cluster::start`]. Calls block.
-//!
-//! With `CI` in the environment a cluster is required; otherwise a run without one says what is missing in one line.
+//! A test that only uses the cluster calls [`shared`]; one that breaks something calls [`alone`]. Exclusive access excludes
+//! all other tests, and the cluster is repaired before the next one gets it. A benchmark starts its own with
+//! [`Cluster::start`]. Calls block.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod access;
 pub mod cql;
 mod failures;
 pub mod fetch;
-pub mod gate;
+mod gate;
 mod network;
 mod node;
 pub mod supervisor;
@@ -214,5 +212,5 @@ impl Deref for Cluster {
 
 /// The directory with the nodes' configuration templates.
 fn template_dir() -> PathBuf {
-    crate::in_repository("tests/cassandra")
+    crate::in_repository("tests/kit/cluster/templates")
 }

@@ -16,7 +16,6 @@ use rustix::process::{Pid, Signal};
 
 pub use self::patroni::Patroni;
 pub use self::wire::Wire;
-use crate::cluster::gate::report_skipped;
 use crate::cluster::supervisor::{Process, Supervisor};
 use crate::rig::poll;
 
@@ -32,23 +31,19 @@ const SETUP: [&str; 2] = ["CREATE ROLE pd LOGIN", "CREATE DATABASE pd"];
 pub const HOSTILE_DEFAULTS: &str = "ALTER ROLE pd SET synchronous_commit = off; \
     ALTER ROLE pd SET client_min_messages = error; ALTER ROLE pd SET default_transaction_isolation = 'repeatable read'";
 
-/// Where a program is: in `PATH`, or where Debian puts it. `None` after a line on standard error.
-pub fn find_program(name: &str) -> Option<PathBuf> {
+/// Where a program is: in `PATH`, or where Debian puts it. Panics if it is not installed.
+pub fn find_program(name: &str) -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let debian =
         fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten().map(|it| it.path().join("bin"));
     let places = std::env::split_paths(&path).chain(debian).chain([PathBuf::from("/usr/sbin")]);
     let found = places.map(|place| place.join(name)).find(|file| file.is_file());
-    if found.is_none() {
-        report_skipped(&format!("tests that need `{name}`, which is not installed"), true);
-    }
-    found
-}
+    found.unwrap_or_else(|| panic!("`{name}` is not installed: see docs/testing.md")) }
 
 /// The directory of PostgreSQL's programs.
-fn programs() -> Option<&'static Path> {
-    static FOUND: OnceLock<Option<PathBuf>> = OnceLock::new();
-    FOUND.get_or_init(|| Some(find_program("initdb")?.canonicalize().ok()?.parent()?.to_owned())).as_deref()
+fn programs() -> &'static Path {
+    static FOUND: OnceLock<PathBuf> = OnceLock::new();
+    FOUND.get_or_init(|| find_program("initdb").canonicalize().unwrap().parent().unwrap().to_owned())
 }
 
 /// An address that nothing else on this machine uses.
@@ -63,14 +58,13 @@ pub fn new_address() -> Ipv4Addr {
 pub struct Machine(Arc<Supervisor>);
 
 impl Machine {
-    fn new() -> Option<Self> {
-        programs()?;
+    fn new() -> Self {
         let supervisor = Supervisor::start();
         fs::set_permissions(supervisor.folder(), fs::Permissions::from_mode(0o755)).unwrap();
         let machine = Self(Arc::new(supervisor));
         fs::create_dir(machine.path("")).unwrap();
         fs::set_permissions(machine.path(""), fs::Permissions::from_mode(0o777)).unwrap();
-        Some(machine)
+        machine
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
@@ -83,7 +77,7 @@ impl Machine {
         } else {
             ""
         };
-        let (files, programs) = (self.path(""), programs().unwrap());
+        let (files, programs) = (self.path(""), programs());
         format!(
             "cd '{}'; PATH='{}':$PATH; exec setpriv {user} --pdeathsig KILL {command}",
             files.display(),
@@ -112,7 +106,7 @@ fn psql(address: Ipv4Addr, database: &str, sql: &str) -> Result<String, String> 
     let target = format!(
         "host={address} port={PORT} user=postgres dbname={database} connect_timeout=5 sslmode=disable"
     );
-    let output = Command::new(programs().unwrap().join("psql"))
+    let output = Command::new(programs().join("psql"))
         .args(["-XAtq", "-d", &target, "-c", sql])
         .output()
         .unwrap();
@@ -156,17 +150,16 @@ pub struct Server {
     process: Mutex<Option<Process>>,
 }
 
-/// One server without a standby for all tests that leave it alone; `None` if PostgreSQL is not installed.
-pub fn shared() -> Option<&'static Server> {
-    static SERVER: OnceLock<Option<Server>> = OnceLock::new();
-    let start = || Server::start().inspect(|server| drop(server.sql(HOSTILE_DEFAULTS)));
-    SERVER.get_or_init(start).as_ref()
+/// One server without a standby for all tests that leave it alone.
+pub fn shared() -> &'static Server {
+    static SERVER: OnceLock<Server> = OnceLock::new();
+    SERVER.get_or_init(|| { let server = Server::start(); server.sql(HOSTILE_DEFAULTS); server })
 }
 
 impl Server {
-    /// A new primary with the database `pd`; `None` if PostgreSQL is not installed.
-    pub fn start() -> Option<Self> {
-        let server = Self::on(Machine::new()?, "primary");
+    /// A new primary with the database `pd`.
+    pub fn start() -> Self {
+        let server = Self::on(Machine::new(), "primary");
         server
             .machine
             .run("initdb --no-sync --auth=trust --username=postgres --encoding=UTF8 --no-locale primary");
@@ -175,7 +168,7 @@ impl Server {
         for statement in SETUP {
             psql(server.address, "postgres", statement).unwrap();
         }
-        Some(server)
+        server
     }
 
     fn on(machine: Machine, name: &'static str) -> Self {
@@ -183,23 +176,23 @@ impl Server {
     }
 
     /// A primary and its standby, for which commits do not wait.
-    pub fn asynchronous_pair() -> Option<(Self, Self)> {
-        let primary = Self::start()?;
+    pub fn asynchronous_pair() -> (Self, Self) {
+        let primary = Self::start();
         let standby = Self::on(primary.machine.clone(), "standby");
         let from = format!("--host={} --port={PORT} --username=postgres", primary.address);
         primary.machine.run(&format!(
             "pg_basebackup {from} --pgdata=standby --write-recovery-conf --checkpoint=fast --no-sync"
         ));
         standby.up();
-        Some((primary, standby))
+        (primary, standby)
     }
 
     /// A primary and the standby that its commits wait for.
-    pub fn pair() -> Option<(Self, Self)> {
-        let (primary, standby) = Self::asynchronous_pair()?;
+    pub fn pair() -> (Self, Self) {
+        let (primary, standby) = Self::asynchronous_pair();
         primary.set("synchronous_standby_names", "*");
         primary.wait_for("SELECT bool_or(sync_state = 'sync') FROM pg_stat_replication");
-        Some((primary, standby))
+        (primary, standby)
     }
 
     pub fn data(&self) -> PathBuf {

@@ -21,9 +21,10 @@ pub struct Patroni {
 }
 
 impl Patroni {
-    /// `None` if PostgreSQL, Patroni or etcd is not installed.
-    pub fn start() -> Option<Self> {
-        let (machine, _, _) = (Machine::new()?, find_program("patroni")?, find_program("etcd")?);
+    /// Panics if PostgreSQL, Patroni or etcd is not installed.
+    pub fn start() -> Self {
+        for required in ["patroni", "etcd"] { find_program(required); }
+let machine = Machine::new();
         let etcd = new_address();
         let (clients, peers) = (format!("http://{etcd}:12379"), format!("http://{etcd}:12380"));
         let command = format!(
@@ -42,7 +43,7 @@ impl Patroni {
         for statement in SETUP {
             psql(primary, "postgres", statement).unwrap();
         }
-        Some(patroni)
+        patroni
     }
 
     /// The URL of a new, empty schema.

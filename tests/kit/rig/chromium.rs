@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::poll;
-use crate::cluster::gate::report_skipped;
 
 /// A generous limit: the machine may be busy with other tests.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -31,12 +30,8 @@ pub struct Chromium {
 }
 
 impl Chromium {
-    /// `None`: it is not installed, which a line says.
-    pub fn start() -> Option<Self> {
-        if Command::new("chromium").arg("--version").output().is_err() {
-            report_skipped("the tests in a browser: install chromium", true);
-            return None;
-        }
+    /// Panics if Chromium is not installed.
+pub fn start() -> Self { Command::new("chromium").arg("--version").output().expect("`chromium` must be installed: see docs/testing.md");
         let (profile, mut command) = (TempDir::new().unwrap(), Command::new("sh"));
         command.args(["-c", START]).env("HOME", profile.path());
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
@@ -54,7 +49,7 @@ impl Chromium {
         this.call("Log.enable", json!({}));
         this.call("Runtime.enable", json!({}));
         this.resize(390, 844);
-        Some(this)
+        this
     }
 
     fn attach(&mut self, target: &Value) -> Value {

@@ -4,9 +4,11 @@
 pub mod browser;
 pub mod chromium;
 mod clock;
+pub mod disk;
 pub mod disk_faults;
 pub mod http;
 pub mod load;
+pub mod paging;
 pub mod power;
 mod process;
 pub mod rng;
@@ -335,7 +337,6 @@ impl Rig {
 
     /// Adds an integration to the first service, with these arguments of `pd integration add`; returns its key.
     pub fn add_integration(&self, arguments: &[&str]) -> String {
-        self.apply(&serde_json::json!({}));
         self.ok(&[&["integration", "add", "default", "--jq", ".integration_key"], arguments].concat())
             .trim()
             .to_owned()

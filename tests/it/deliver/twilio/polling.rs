@@ -53,7 +53,6 @@ fn other_messages_of_the_account_hide_no_answer() {
     let mut rig = Rig::prepare("");
     rig.configure(&server.config(&rig.secret_file("token", TOKEN)).replace(NUMBER, SERVICE));
     rig.up();
-    rig.apply(&json!({}));
     user(&rig, "ann", &[("sms", ANN, 0)]);
     let number = open_and_page(&rig, "ann");
     server.between_polls(|| {

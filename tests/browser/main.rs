@@ -1,0 +1,243 @@
+//! The browser tier: the web app in headless Chromium. `docs/testing.md` lists what it needs.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod push;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use pd_kit::office::{LIMIT, Office, SCREENS, has, link, office, status};
+use pd_kit::doubles::ntfy;
+use pd_kit::rig::chromium::Chromium;
+use serde_json::json;
+
+
+/// By `pd open`, which needs no tap.
+fn sign_in_as_bob(office: &Office, browser: &mut Chromium) {
+    browser.open(&office.run(
+        "as bob pd login $(pd user login bob --jq .url) >/dev/null 2>&1; as bob pd open --print --jq .url",
+    ));
+    browser.see("Page somebody");
+}
+
+/// Presses a form's button until the page shows this. Like a person, it taps again when told that the page had just changed.
+#[track_caller]
+fn send(browser: &mut Chromium, button: &str, outcome: &str) {
+    let answer = format!(
+        "[{}, 'Nothing was done'].find((it) => document.body.innerText.includes(it))",
+        json!(outcome)
+    );
+    for _ in 0..20 {
+        browser.evaluate("document.querySelector('.failed')?.remove()");
+        browser.press(button);
+        if browser.wait_for(&answer) == outcome {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(300));
+    }
+    panic!("{button} was never taken");
+}
+
+#[test]
+fn a_first_day_with_scripts() {
+    first_day(true);
+}
+
+#[test]
+fn a_first_day_without_scripts() {
+    first_day(false);
+}
+
+fn first_day(has_scripts: bool) {
+    let browser = &mut Chromium::start();
+    browser.call("Emulation.setScriptExecutionDisabled", json!({"value": !has_scripts}));
+    let office = office();
+    join(&office, browser);
+    assert_eq!(browser.evaluate("document.body.classList.contains('scripted')"), has_scripts);
+    answer(&office, browser);
+    change_shifts(&office, browser);
+
+    browser.press("Page somebody");
+    browser.fill("whom", "carol");
+    browser.fill("title", "Customers cannot pay");
+    send(browser, "Page them now", "The incident is open");
+    office.told("carol", "Customers cannot pay");
+    browser.open(&office.url("/app/reports"));
+    browser.see("Interruptions");
+    browser.press("Services");
+    browser.see("pd service edit shop");
+    browser.open(&office.run("pd feed create --board store --jq .url"));
+    browser.see("disk full");
+    assert!(browser.complaints().is_empty(), "{:#?}", browser.complaints());
+}
+
+fn join(office: &Office, browser: &mut Chromium) {
+    let phones = ntfy::Server::start();
+    office.run("pd user invite bob");
+    browser.open(&link(&office.told("bob", "invites you"), "/login/link/"));
+    send(browser, "Sign in", "add your telephone");
+    browser.press("Add a way");
+    browser.fill("channel", "ntfy");
+    browser.fill("address", &format!("{}/bob", phones.url()));
+    send(browser, "Add it", "Urgent pages go there");
+    send(browser, "Send me a test page", "A test page is on its way");
+    office.rig.wait_until("the telephone rings", LIMIT, || !phones.published().is_empty());
+    browser.press("Remove: ntfy");
+    send(browser, "Yes, remove it", "Removed.");
+    send(browser, "Get a feed", ".ics");
+    browser.fill("label", "my script");
+    send(browser, "Create a token", "Your new token");
+    has(&office.run("pd rest get -e /tokens"), &["my script"]);
+    send(browser, "Sign out", "Get a code");
+
+    browser.open(&office.url("/"));
+    browser.fill("email", "bob@example.org");
+    send(browser, "Send it by mail", "Code");
+    let mail = office.told("bob", "Sign in to pd with");
+    browser.fill("code", mail.lines().next().unwrap().rsplit(' ').next().unwrap());
+    send(browser, "Sign in", "Nothing needs you");
+}
+
+fn answer(office: &Office, browser: &mut Chromium) {
+    office.trigger("shop", "disk full");
+    browser.open(&office.url("/"));
+    send(browser, "Acknowledge", "Acknowledged.");
+    assert_eq!(status(office, 1), "acknowledged");
+    send(browser, "Undo", "Undone.");
+    assert_eq!(status(office, 1), "triggered");
+    browser.press("#1");
+    browser.see("Why you were paged");
+    browser.press("Note");
+    browser.fill("text", "logs rotated");
+    send(browser, "Add the note", "Saved.");
+    has(&office.run("pd log 1"), &["logs rotated"]);
+
+    office.trigger("shop", "queue one grows");
+    office.trigger("shop", "queue two grows");
+    browser.open(&office.url("/app/incidents"));
+    browser.fill("q", "QUEUE grows");
+    browser.press("Filter");
+    browser.wait_for("document.querySelectorAll('.row').length === 2");
+    for control in ["Select #2", "Select #3", "Resolve…"] {
+        browser.press(control);
+    }
+    send(browser, "Yes, they are resolved", "Resolved.");
+    assert_eq!([1, 2, 3].map(|number| status(office, number)), ["triggered", "resolved", "resolved"]);
+}
+
+fn change_shifts(office: &Office, browser: &mut Chromium) {
+    browser.open(&office.url("/app/on_call"));
+    browser.press("Ask for cover");
+    send(browser, "Ask the team", "Your colleagues are asked");
+    has(&office.run("pd cover list"), &["bob", "primary"]);
+    send(browser, "Go away", "carol in primary");
+    send(browser, "Yes, I am away then", "bob is away");
+    browser.press("Take over");
+    send(browser, "For 1 hour", "You are on call.");
+    has(&office.run("pd oncall --schedule backup"), &["bob"]);
+}
+
+#[test]
+fn rows_keep_their_places_keys_work_and_nothing_is_claimed_offline() {
+    let browser = &mut Chromium::start();
+    let mut office = office();
+    browser.resize(1280, 800);
+    sign_in_as_bob(&office, browser);
+    office.trigger("shop", "disk full");
+    browser.see("disk full");
+    browser.wait_for("navigator.serviceWorker.ready.then(() => true)");
+    browser.type_key('1');
+    let place = "document.querySelector('.full #i1')?.getBoundingClientRect().y";
+    let before = browser.wait_for(place);
+    // A hand stays near.
+    browser.evaluate("setInterval(() => dispatchEvent(new Event('pointermove')), 500)");
+    office.trigger("shop", "queue grows");
+    browser.see("1 new");
+    assert_eq!(browser.evaluate(place), before);
+    browser.press("1 new");
+    browser.see("queue grows");
+    browser.type_key('j');
+    browser.type_key('j');
+    std::thread::sleep(Duration::from_secs(1));
+    browser.type_key('a');
+    browser.see("Acknowledged.");
+    assert_eq!([1, 2].map(|number| status(&office, number)), ["acknowledged", "triggered"]);
+
+    browser.type_key('0');
+    browser.see("1 incident needs you");
+    office.rig.kill9();
+    browser.see("No connection to pd");
+    send(browser, "Acknowledge", "NOT acknowledged");
+    browser.open(&office.url("/app/incidents"));
+    browser.see("nothing can be acknowledged here");
+    office.rig.up();
+    assert_eq!(status(&office, 2), "triggered");
+}
+
+#[test]
+fn a_board_is_live_turns_grey_and_ends_with_its_link() {
+    let browser = &mut Chromium::start();
+    let mut office = office();
+    browser.open(&office.run("pd feed create --board store --jq .url"));
+    browser.see("All quiet");
+    office.trigger("shop", "disk full");
+    browser.see("disk full");
+    office.rig.kill9();
+    browser.evaluate("{ const now = Date.now; Date.now = () => now() + 20000 }");
+    let is_grey = "getComputedStyle(document.querySelector('main')).filter.includes('grayscale')";
+    browser.wait_for(is_grey);
+    office.rig.up();
+    browser.wait_for(&format!("!{is_grey}"));
+    office.run("pd feed delete $(pd feed list -q)");
+    browser.see("This board has ended");
+}
+
+#[test]
+fn every_screen_is_accessible_fits_and_shows_hostile_text_as_text() {
+    let browser = &mut Chromium::start();
+    let modules = PathBuf::from(std::env::var_os("NODE_PATH").unwrap_or_default());
+    let axe = std::fs::read_to_string(modules.join("axe-core/axe.min.js")).expect("axe-core must be installed in NODE_PATH: see docs/testing.md");
+    let office = office();
+    let mut findings = Vec::new();
+    let mut check = |browser: &mut Chromium, url: &str| {
+        browser.open(url);
+        assert!(!browser.text().contains('\u{202e}'), "{url}");
+        assert_eq!(browser.evaluate("document.images.length + !!window.ran"), 0, "{url}");
+        browser.evaluate(&format!("{axe}; 0"));
+        for (width, height, scheme) in [(390, 844, "dark"), (1280, 800, "light")] {
+            browser.resize(width, height);
+            browser.call(
+                "Emulation.setEmulatedMedia",
+                json!({"features": [{"name": "prefers-color-scheme", "value": scheme}]}),
+            );
+            if browser.evaluate("document.documentElement.scrollWidth > innerWidth") == true {
+                findings.push(format!("{url} is wider than {width}"));
+            }
+            let found = "axe.run({preload: false}).then((it) => it.violations.map(({id, nodes}) => id + nodes[0].html).join())";
+            findings.extend(
+                Some(browser.evaluate(found))
+                    .filter(|it| it != "")
+                    .map(|it| format!("{url} at {width}: {it}")),
+            );
+        }
+    };
+    check(browser, &office.url("/login"));
+    sign_in_as_bob(&office, browser);
+    check(browser, &office.url("/app/"));
+    let hostile = "\"><img src=x onerror=ran=1><script>ran=1</script>";
+    office.run(&format!(
+        "text='{hostile}'; pd trigger \"$text \u{202e}lluf\" --service shop
+        until pd show 1; do sleep 1; done; pd note 1 \"$text \u{202e}\"
+        pd service set shop --description \"$text\"; pd schedule set primary --name \"$text\"; pd user set bob --name \"$text\""
+    ));
+    let paged = link(&office.told("bob", "img"), "/a/");
+    let others =
+        [office.url("/app/incidents/1"), office.run("pd feed create --board store --jq .url"), paged];
+    for url in SCREENS.map(|path| office.url(path)).into_iter().chain(others) {
+        check(browser, &url);
+    }
+    browser.open(&office.url("/app/incidents/1"));
+    browser.see(hostile);
+    assert!(findings.is_empty(), "{findings:#?}");
+    assert!(browser.complaints().is_empty(), "{:#?}", browser.complaints());
+}

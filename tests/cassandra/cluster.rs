@@ -1,0 +1,156 @@
+//! Tests of the cluster itself: it starts, and each injected failure does what it promises.
+
+use std::io::Error;
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_kit::cluster::cql::{Consistency, execute, rows};
+use pd_kit::cluster::{Access, Datacenter, Member, NODES, Place, alone, alone_with_partitions, shared};
+use pd_kit::rig::poll;
+use pd_kit::rig::power::Unsynced;
+use scylla::client::execution_profile::ExecutionProfile;
+use scylla::client::session::Session;
+use scylla::client::session_builder::SessionBuilder;
+use scylla::policies::load_balancing::DefaultPolicy;
+use scylla::statement::Consistency as Level;
+
+/// A generous limit: the machine may be busy with other tests.
+const TIMEOUT: Duration = Duration::from_secs(60);
+const STATEMENT: Duration = Duration::from_secs(5);
+
+#[test]
+fn five_nodes_are_up_and_know_a_fresh_keyspace() {
+    let cluster = shared();
+    let table = table(&cluster);
+    assert_ne!(cluster.keyspace(), cluster.keyspace());
+    for node in NODES {
+        let read = format!("SELECT id FROM {table} WHERE id = 0");
+        let all = poll(TIMEOUT, || succeeds(&cluster, node, &read, Consistency::All));
+        assert!(all, "node {node} cannot read from all nodes");
+    }
+}
+
+#[tokio::test]
+async fn a_quorum_goes_on_without_a_frozen_datacenter_and_a_killed_node() {
+    let cluster = alone();
+    let table = table(&cluster);
+    let session = session(&cluster, Datacenter::One).await;
+    cluster.freeze(Datacenter::Two.nodes());
+    assert!(cluster.lives(3) && cluster.lives(4));
+    let insert = format!("INSERT INTO {table} (id) VALUES (1)");
+    assert!(!succeeds(&cluster, 1, &insert, Consistency::All), "a frozen node answered");
+    session.query_unpaged(insert, ()).await.unwrap();
+
+    cluster.thaw(&[4]);
+    cluster.kill(&[1]);
+    assert!(!cluster.lives(1));
+    // The driver must find out by itself that a node is down; the remaining nodes are a quorum.
+    let insert = format!("INSERT INTO {table} (id) VALUES (2)");
+    assert!(poll(TIMEOUT, || succeeds(&cluster, 2, &insert, Consistency::Quorum)));
+    cluster.kill(&[5]);
+    let insert = format!("INSERT INTO {table} (id) VALUES (3)");
+    assert!(!succeeds(&cluster, 2, &insert, Consistency::Quorum), "two of five nodes were a quorum");
+
+    cluster.start_nodes(&[1, 5]);
+    assert!(cluster.lives(1) && cluster.lives(5));
+    cluster.thaw(&[3]);
+    cluster.wait_until_whole(TIMEOUT * 4);
+}
+
+#[test]
+fn packets_are_lost_one_way_or_both_ways() {
+    let cluster = alone_with_partitions();
+    let (one, two) = (cluster.place(Datacenter::One), cluster.place(Datacenter::Two));
+    let (here, there) = (socket(&one), socket(&two));
+    let ways = || (arrives(&here, &there), arrives(&there, &here));
+    assert_eq!(ways(), (true, true));
+    cluster.drop_packets(&Datacenter::One.members(), &Datacenter::Two.members());
+    assert_eq!(ways(), (false, true));
+    cluster.partition(&[Member::Place(Datacenter::One)], &[Member::Place(Datacenter::Two)]);
+    assert_eq!(ways(), (false, false));
+    cluster.heal();
+    assert_eq!(ways(), (true, true));
+}
+
+#[test]
+fn a_node_that_others_do_not_hear_is_no_part_of_a_quorum() {
+    let cluster = alone_with_partitions();
+    let table = table(&cluster);
+    let insert = format!("INSERT INTO {table} (id) VALUES (1)");
+    // The other nodes still receive from nodes 4 and 5, and so consider them alive.
+    let rest: Vec<_> = [1, 2, 3].map(Member::Node).to_vec();
+    cluster.drop_packets(&rest, &[Member::Node(4), Member::Node(5)]);
+    assert!(!succeeds(&cluster, 1, &insert, Consistency::All));
+    assert!(poll(TIMEOUT, || succeeds(&cluster, 1, &insert, Consistency::Quorum)));
+    assert!(!succeeds(&cluster, 5, &insert, Consistency::Quorum));
+    cluster.heal();
+    cluster.wait_until_whole(TIMEOUT * 4);
+}
+
+#[test]
+fn what_a_node_acknowledged_survives_a_power_cut() {
+    let cluster = alone();
+    let table = table(&cluster);
+    let nodes = Datacenter::Three.nodes();
+    cluster.add_power_supply(nodes);
+    cluster.wait_until_whole(TIMEOUT * 4);
+    for id in 0..20 {
+        let insert = format!("INSERT INTO {table} (id) VALUES ({id})");
+        execute(cluster.address(5), &insert, Consistency::All, TIMEOUT).unwrap();
+    }
+    cluster.cut_power(nodes, Unsynced::Lost);
+    cluster.start_nodes(nodes);
+    // No other node may supply the missing rows.
+    cluster.freeze(&[1, 2, 3, 4]);
+    let select = format!("SELECT id FROM {table}");
+    let mut found = Err(Error::other("not asked"));
+    poll(TIMEOUT, || {
+        found = rows(cluster.address(5), &select, STATEMENT);
+        found.is_ok()
+    });
+    assert_eq!(found.unwrap(), 20);
+}
+
+/// Creates a table with one column in a new keyspace.
+fn table(cluster: &Access) -> String {
+    let table = format!("{}.t", cluster.keyspace());
+    let create = format!("CREATE TABLE {table} (id int PRIMARY KEY)");
+    execute(cluster.address(1), &create, Consistency::Quorum, TIMEOUT).unwrap();
+    let select = format!("SELECT id FROM {table} WHERE id = 0");
+    for node in NODES {
+        assert!(
+            poll(TIMEOUT, || succeeds(cluster, node, &select, Consistency::One)),
+            "node {node}: no {table}"
+        );
+    }
+    table
+}
+
+fn succeeds(cluster: &Access, node: u8, statement: &str, consistency: Consistency) -> bool {
+    execute(cluster.address(node), statement, consistency, STATEMENT).is_ok()
+}
+
+/// A session of the driver with this preferred datacenter.
+async fn session(cluster: &Access, datacenter: Datacenter) -> Session {
+    let policy = DefaultPolicy::builder().prefer_datacenter(datacenter.name().to_owned()).build();
+    let profile =
+        ExecutionProfile::builder().consistency(Level::Quorum).load_balancing_policy(policy).build();
+    let builder = SessionBuilder::new().known_nodes_addr(cluster.contact_points());
+    builder.default_execution_profile_handle(profile.into_handle()).build().await.unwrap()
+}
+
+fn socket(place: &Place) -> Arc<UdpSocket> {
+    let socket = place.inside(|| UdpSocket::bind((place.address, 0))).unwrap();
+    socket.set_read_timeout(Some(Duration::from_millis(500))).unwrap();
+    Arc::new(socket)
+}
+
+/// Whether any of a few datagrams arrives.
+fn arrives(from: &UdpSocket, to: &UdpSocket) -> bool {
+    let address: SocketAddr = to.local_addr().unwrap();
+    (0..4).any(|_| {
+        from.send_to(b"hello", address).unwrap();
+        to.recv(&mut [0; 16]).is_ok()
+    })
+}

@@ -1,0 +1,51 @@
+//! The failures that the ordinary test run includes.
+
+use std::io::Write as _;
+use std::time::Duration;
+
+use pd_kit::cluster::alone;
+use pd_kit::datacenter::{Failure, Installation, Pace, drill, run};
+
+/// Short: this test checks nothing that needs a long failure.
+const PACE: Pace = Pace {
+    senders: 2,
+    pause: Duration::from_millis(250),
+    before: Duration::from_secs(2),
+    during: Duration::from_secs(8),
+    asleep: Duration::from_secs(10),
+    after: Duration::from_secs(4),
+};
+
+#[test]
+fn nothing_is_lost_or_repeated_when_a_datacenter_or_a_server_fails() {
+    let cluster = alone();
+    let mut installation = Installation::start(&cluster);
+    // First, while nothing else fails: a drill must be the only failure.
+    let (report, passed) = drill(&installation, 0, &["datacenter", "--for", "6s"]);
+    let _ = writeln!(std::io::stderr(), "{report}");
+    assert!(passed, "{report}\n{}", installation.said());
+    // Failures that are slow to repair come last: the next test waits for the repair, not this one.
+    let failures =
+        [Failure::DatacenterFrozen, Failure::ServerKilled, Failure::QuorumFrozen, Failure::DatacenterKilled];
+    for failure in failures {
+        let figures = run(&cluster, &mut installation, failure, &PACE);
+        // Not by a macro: the figures are of interest when the test passes, too.
+        let _ = writeln!(std::io::stderr(), "{figures}");
+        assert_eq!(figures.broken_promises(), Vec::<String>::new(), "{}", installation.said());
+    }
+}
+
+#[test]
+#[ignore = "needs the program of an earlier release in PD_PREVIOUS_PROGRAM"]
+fn nothing_is_lost_or_repeated_in_a_rolling_upgrade() {
+    let cluster = alone();
+    let mut installation =
+        Installation::start_program(&cluster, &std::env::var("PD_PREVIOUS_PROGRAM").unwrap());
+    let figures = run(&cluster, &mut installation, Failure::Upgrade, &PACE);
+    let _ = writeln!(std::io::stderr(), "{figures}");
+    assert_eq!(figures.broken_promises(), Vec::<String>::new(), "{}", installation.said());
+    for server in &installation.servers {
+        let promise = server.get("/reports/promise").json()["promise"].take();
+        assert!(promise["events_accepted"].as_u64() > Some(0) && promise["away_seconds"] == 0.0, "{promise}");
+    }
+}

@@ -1,0 +1,15 @@
+//! The Cassandra tier: the store and several servers on five real nodes. `docs/testing.md` lists what it needs.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+mod cleanup;
+mod cluster;
+mod conformance;
+mod failures;
+mod journal;
+mod moves;
+mod open;
+mod polling;
+mod secure;
+mod servers;
+mod store;
+mod team_move;

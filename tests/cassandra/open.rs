@@ -1,0 +1,85 @@
+//! What is checked before a store is opened, how a keyspace is created, and what a store reports about its cluster.
+
+use std::time::Duration;
+
+use pd_base::config::CommitlogSync;
+use pd_store::cassandra::{InitError, OpenError, connect, default_replication, init};
+
+use crate::store::{access, open, store};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_keyspace_is_made_once_and_another_ones_is_left_alone() {
+    let store = store().await;
+    let access = access(store.name());
+    let session = connect(&access).await.unwrap();
+    let keyspace = &access.url.keyspace;
+    let replication = default_replication(&session);
+    init(&session, keyspace, &replication).await.expect("the second time, there is nothing to do");
+    let mut other = replication.clone();
+    let (datacenter, count) = other.0.pop_first().unwrap();
+    if !other.0.is_empty() {
+        let refused = init(&session, keyspace, &other).await;
+        assert!(matches!(refused, Err(InitError::OtherReplication { .. })), "{refused:?}");
+    }
+    other.0.insert(datacenter, count + 100);
+    let refused = init(&session, "pd_nowhere", &other).await;
+    assert!(matches!(refused, Err(InitError::TooFewNodes { .. })), "{refused:?}");
+    let refused = init(&session, "system_auth", &replication).await;
+    assert!(refused.is_err(), "the keyspace belongs to something else");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_is_missing_is_said() {
+    let store = store().await;
+    let address = store.name().split('?').next().unwrap().to_owned();
+    let (hosts, _) = address.rsplit_once('/').unwrap();
+    let missing = open(&access(&format!("{hosts}/pd_nothing"))).await.unwrap_err();
+    assert!(missing.to_string().contains("keyspace `pd_nothing`: run `pd store init`"), "{missing}");
+    let partly = open(&access(&format!("{hosts}/system_traces"))).await.unwrap_err();
+    assert!(matches!(partly, OpenError::NoSchema { .. }), "{partly}");
+    // Without durable writes, the commit log skips this keyspace, whatever its settings.
+    let session = connect(&access(store.name())).await.unwrap();
+    let replication = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}";
+    let cql = format!(
+        "CREATE KEYSPACE IF NOT EXISTS pd_volatile WITH replication = {replication} AND durable_writes = false"
+    );
+    session.query_unpaged(cql, ()).await.unwrap();
+    let mut volatile = access(&format!("{hosts}/pd_volatile"));
+    let refused = open(&volatile).await.unwrap_err();
+    assert!(
+        refused.to_string().contains("ALTER KEYSPACE pd_volatile WITH durable_writes = true"),
+        "{refused}"
+    );
+    volatile.cassandra.commitlog_sync = CommitlogSync::Any;
+    let allowed = open(&volatile).await.unwrap_err();
+    assert!(matches!(allowed, OpenError::NoSchema { .. }), "{allowed}");
+    let elsewhere = open(&access(&format!("{address}?dc=atlantis"))).await.unwrap_err();
+    assert!(matches!(&elsewhere, OpenError::NoDatacenter { known, .. } if !known.is_empty()), "{elsewhere}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_store_says_how_its_cluster_does() {
+    let store = store().await;
+    // Meanwhile other tests create keyspaces, on which the nodes agree a little later.
+    let agreed = async {
+        loop {
+            let report = store.refresh_report().await;
+            if report.schema_agrees && report.nodes.iter().all(|node| node.info.is_some()) {
+                return report;
+            }
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+    };
+    let report = tokio::time::timeout(Duration::from_mins(1), agreed).await.unwrap();
+    assert_eq!(report, store.report());
+    let replication = report.replication.as_ref().unwrap();
+    let margin = i64::try_from(replication.total() - replication.quorum()).unwrap();
+    assert_eq!(report.margin(), Some(margin));
+    for node in &report.nodes {
+        let said = node.info.as_ref().unwrap();
+        assert_eq!((said.commitlog_sync.as_str(), said.paxos.as_str()), ("batch", "v2"));
+    }
+    assert_eq!(store.risks(&report).count(), 0);
+    assert!(report.skew_ms().unwrap() < 5_000 && report.ahead_ms().unwrap().abs() < 5_000);
+    assert!(store.budget_remaining() > 0.9);
+}

@@ -1,0 +1,114 @@
+//! A cluster that requires a password, TLS and a client certificate.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use pd_kit::authority::Authority;
+use pd_kit::cluster::{Cluster, Member, Speed, cql, fetch};
+use pd_kit::rig::{Rig, poll};
+
+
+/// How long the node may take to create its first user.
+const START: Duration = Duration::from_secs(300);
+const STATEMENT: Duration = Duration::from_secs(10);
+/// How long an incident may take to appear.
+const INCIDENT_TIMEOUT: Duration = Duration::from_secs(60);
+const ADMIN: (&str, &str) = ("cassandra", "cassandra");
+
+
+
+/// A server configuration that uses these files of the directory `at`.
+fn configuration(at: &Path, url: &str, user: &str, password: &str, ca: &str, shows: bool) -> String {
+    let file = |name: &str| at.join(name).display().to_string();
+    let shown = format!("cert = {:?}\nkey = {:?}\n", file("pd.pem"), file("pd.key"));
+    format!(
+        "[store]\ndefault = {url:?}\n[store.cassandra]\nusername = {user:?}\npassword_file = {:?}\nca = {:?}\n{}",
+        file(password),
+        file(ca),
+        if shows { shown } else { String::new() }
+    )
+}
+
+#[test]
+fn pd_logs_in_and_shows_its_certificate() {
+    let tools = fetch::tools().unwrap();
+    let cluster = Cluster::prepare(&tools, Speed::Start);
+    let node = cluster.network.address(Member::Node(1));
+    let mut rig = Rig::prepare("");
+    let home = rig.home().to_owned();
+    let put = |name: &str, text: &str| fs::write(home.join(name), text).unwrap();
+    let (authority, another) = (Authority::generate(), Authority::generate());
+    let (certificate, key) = authority.sign(&node.to_string());
+    put("node.pem", &format!("{key}{certificate}"));
+    put("ca.pem", &authority.pem());
+    put("another.pem", &another.pem());
+    let (certificate, key) = authority.sign("pd");
+    put("pd.pem", &certificate);
+    put("pd.key", &key);
+    put("password", "open sesame\n");
+    put("admin", ADMIN.1);
+    put("wrong", "let me in");
+    cluster.nodes.lock().unwrap()[0].require_login(&home.join("node.pem"), &home.join("ca.pem"));
+    cluster.spawn_nodes(&[1]);
+    let execute = |statement: &str| cql::execute_as(node, ADMIN, statement, STATEMENT);
+    let role = "CREATE ROLE IF NOT EXISTS pd WITH PASSWORD = 'open sesame' AND LOGIN = true";
+    let mut said = String::new();
+    let up = poll(START, || execute(role).map_err(|error| said = error.to_string()).is_ok());
+    assert!(up, "{said}\n{}", cluster.logs());
+
+    let url = format!("cassandra://{node}/secure?dc=dc1");
+    let config = |name: &str, (user, password, ca, shows): (&str, &str, &str, bool)| {
+        put(name, &configuration(&home, &url, user, password, ca, shows));
+        home.join(name).display().to_string()
+    };
+    let admin = config("admin.toml", (ADMIN.0, "admin", "ca.pem", true));
+    rig.ok(&["store", "init", "--config", &admin, "--replication", "dc1=1"]);
+    let own = config("own.toml", ("pd", "password", "ca.pem", true));
+    let refused = |config: &str| {
+        let output = rig.pd(&["store", "check", "--config", config]);
+        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(!output.status.success(), "{said}");
+        said
+    };
+    let said = refused(&own);
+    assert!(said.contains("SELECT"), "{said}");
+    for grant in [
+        "GRANT SELECT ON KEYSPACE secure TO pd",
+        "GRANT MODIFY ON KEYSPACE secure TO pd",
+        "GRANT SELECT ON KEYSPACE system_views TO pd",
+    ] {
+        execute(grant).unwrap();
+    }
+    // A node reloads permissions every two seconds.
+    let mut said = String::new();
+    let granted = poll(INCIDENT_TIMEOUT, || {
+        let output = rig.pd(&["store", "check", "--config", &own]);
+        said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        output.status.success()
+    });
+    assert!(granted, "{said}");
+    for (wrong, says) in [
+        (("pd", "wrong", "ca.pem", true), "password"),
+        (("pd", "password", "another.pem", true), "certificate"),
+        (("pd", "password", "ca.pem", false), "certificate"),
+    ] {
+        let said = refused(&config("wrong.toml", wrong));
+        assert!(said.to_lowercase().contains(says), "{wrong:?}: {said}");
+    }
+
+    rig.configure(&configuration(&home, &url, "pd", "password", "ca.pem", true));
+    rig.up();
+    let answer = rig.trigger("locked");
+    assert_eq!(answer.status, 202, "{answer:?} {}", rig.output());
+    rig.wait_until("the incident", INCIDENT_TIMEOUT, || {
+        !rig.list("/incidents?statuses[]=triggered", "incidents").is_empty()
+    });
+    // Whoever has lost all tokens can create one on the machine of any server.
+    let token = rig.ok(&["admin", "token", "-q", "--data", &rig.data().display().to_string()]);
+    let mut by_it = rig.command();
+    by_it.env("PD_URL", rig.url()).env("PD_TOKEN", token.trim()).args(["audit", "-o", "json"]);
+    let made = String::from_utf8(by_it.output().unwrap().stdout).unwrap();
+    assert!(made.contains("pd admin token"), "{made}");
+    assert_eq!(rig.term(), Some(0), "{}", rig.output());
+}

@@ -1,0 +1,218 @@
+//! The stores for the conformance suite, and small helpers to fill them.
+
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use pd_base::clock::{Clock, SharedClock, SystemClock};
+use pd_base::time::Timestamp;
+use crate::memory::journal::{Fault, FaultPlan, MemoryStore, Op, SeededFaults};
+use pd_store::journal::{
+    AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot,
+};
+use pd_store::shared::SharedJournals;
+use pd_store::sqlite::journal::{Options, SqliteStore};
+use tempfile::TempDir;
+use uuid::Uuid;
+
+
+/// A store, with what must live as long as it does.
+pub struct Store {
+    pub journal: Arc<dyn JournalStore>,
+    _folder: Option<TempDir>,
+}
+
+impl Deref for Store {
+    type Target = Arc<dyn JournalStore>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.journal
+    }
+}
+
+pub fn sqlite() -> Store {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(&folder.path().join("pd.db"), Options::default());
+    store.start_packing();
+    Store { journal: Arc::new(store), _folder: Some(folder) }
+}
+
+pub fn open(path: &std::path::Path, options: Options) -> SqliteStore {
+    SqliteStore::open(path, options, Arc::new(SystemClock::new())).unwrap()
+}
+
+/// A store that repeats each operation until its outcome is known: a busy machine may exceed the server's timeouts.
+pub fn retrying(journal: Arc<dyn SharedJournals>) -> Arc<dyn JournalStore> {
+    Arc::new(Retrying(journal))
+}
+
+pub fn memory() -> Store {
+    Store { journal: Arc::new(MemoryStore::new().handle(0)), _folder: None }
+}
+
+/// A store that fails half of the time, behind a caller that repeats each operation until its outcome is known.
+pub fn memory_with_faults(seed: u64) -> Store {
+    let mut plan = SeededFaults::new(seed, 500, Duration::from_secs(3));
+    let without_gaps = move |op: &Op| match plan.next(op) {
+        // A gap is a valid result, so it would not be repeated.
+        Fault::Gap(_) => Fault::None,
+        fault => fault,
+    };
+    let store = MemoryStore::with_faults(without_gaps, paused_clock());
+    Store { journal: Arc::new(Retrying(Arc::new(store.handle(0)))), _folder: None }
+}
+
+/// Repeats failed operations until they succeed, which is all that a caller has to do about unknown outcomes.
+struct Retrying(Arc<dyn JournalStore>);
+
+impl Retrying {
+    async fn retry<T, F: Future<Output = Result<T, Error>>>(again: impl Fn() -> F) -> Result<T, Error> {
+        for _ in 0..100 {
+            match again().await {
+                Err(Error::Unavailable { .. } | Error::NoSpace { .. }) => {}
+                settled => return settled,
+            }
+        }
+        panic!("a hundred faults in a row");
+    }
+}
+
+#[async_trait]
+impl JournalStore for Retrying {
+    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
+        Self::retry(|| self.0.append(log, at, entry.clone())).await
+    }
+
+    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
+        Self::retry(|| self.0.read(log, from, bytes_max)).await
+    }
+
+    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
+        Self::retry(|| self.0.extent(log)).await
+    }
+
+    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
+        Self::retry(|| self.0.journals()).await
+    }
+
+    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
+        Self::retry(|| self.0.truncate(log, below)).await
+    }
+
+    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
+        Self::retry(|| self.0.close(log)).await
+    }
+
+    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
+        Self::retry(|| self.0.drop_closed(log)).await
+    }
+
+    async fn put_snapshot_part(
+        &self,
+        log: &JournalName,
+        at: Seq,
+        part: u32,
+        bytes: Bytes,
+    ) -> Result<(), Error> {
+        Self::retry(|| self.0.put_snapshot_part(log, at, part, bytes.clone())).await
+    }
+
+    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
+        Self::retry(|| self.0.seal_snapshot(log, snapshot.clone())).await
+    }
+
+    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
+        Self::retry(|| self.0.snapshots(log)).await
+    }
+
+    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
+        Self::retry(|| self.0.snapshot_part(log, at, part)).await
+    }
+
+    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
+        Self::retry(|| self.0.drop_snapshots(log, below)).await
+    }
+}
+
+/// The clock of a runtime with paused time.
+pub fn paused_clock() -> SharedClock {
+    #[expect(clippy::disallowed_methods, reason = "the runtime's time is virtual here")]
+    let started = tokio::time::Instant::now();
+    Arc::new(PausedClock(started))
+}
+
+#[derive(Debug)]
+struct PausedClock(tokio::time::Instant);
+
+#[async_trait]
+impl Clock for PausedClock {
+    fn now(&self) -> Timestamp {
+        Timestamp::EPOCH.plus(self.monotonic())
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.0.elapsed()
+    }
+
+    async fn sleep(&self, duration: Duration) {
+        tokio::time::sleep(duration).await;
+    }
+}
+
+pub fn journal_name(name: &str) -> JournalName {
+    name.parse().unwrap()
+}
+
+/// Entry number `n`, with a body of this size.
+pub fn entry(n: u64, bytes: usize) -> Entry {
+    Entry {
+        id: Uuid::from_u64_pair(7, n),
+        writer: Uuid::from_u64_pair(1, n % 3),
+        at: Timestamp::from_millis(1_700_000_000_000 + i64::try_from(n).unwrap()),
+        format: u16::try_from(n % 9).unwrap(),
+        body: noise(n, bytes),
+    }
+}
+
+/// Incompressible bytes.
+pub fn noise(seed: u64, bytes: usize) -> Bytes {
+    let mut state = seed.wrapping_mul(2) + 1;
+    let mut noise = vec![0; bytes.next_multiple_of(8)];
+    for word in noise.chunks_exact_mut(8) {
+        state ^= state << 13;
+        state ^= state >> 7;
+        state ^= state << 17;
+        word.copy_from_slice(&state.to_le_bytes());
+    }
+    noise.truncate(bytes);
+    noise.into()
+}
+
+/// Appends the entries `from..to`, each of 20 bytes and in the slot of the same number.
+pub async fn fill(journal: &Arc<dyn JournalStore>, log: &JournalName, from: u64, to: u64) {
+    for n in from..to {
+        assert_eq!(journal.append(log, Seq(n), entry(n, 20)).await, Ok(AppendResult::Appended), "{log} {n}");
+    }
+}
+
+/// All entries from `from` on, and whether the journal is closed after them.
+pub async fn read_all(
+    journal: &Arc<dyn JournalStore>,
+    log: &JournalName,
+    from: u64,
+) -> (Vec<Entry>, bool) {
+    let mut all = Vec::new();
+    loop {
+        let at = Seq(from + u64::try_from(all.len()).unwrap());
+        match journal.read(log, at, 1 << 20).await.unwrap() {
+            ReadResult::Run { entries, closed } if closed || entries.is_empty() => {
+                all.extend(entries);
+                return (all, closed);
+            }
+            ReadResult::Run { entries, .. } => all.extend(entries),
+            ReadResult::Truncated { first } => panic!("{log} is truncated at {first}"),
+        }
+    }
+}

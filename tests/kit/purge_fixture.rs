@@ -1,0 +1,347 @@
+//! An installation whose stages run step by step: the real rules, and stores that a test can inspect.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use pd_base::clock::{Clock, SharedClock};
+use pd_base::ids::{Ids as _, SystemIds};
+use pd_base::time::Timestamp;
+use pd_domain::command::{Actor, Bootstrap, Command, NewUser, Operation};
+use pd_domain::event::EventAddress;
+use pd_domain::id::IdKey;
+use pd_domain::incidents::input::Input;
+use pd_domain::service::RoutingKey;
+use pd_domain::user::Role;
+use crate::memory::archive::MemoryArchive;
+use pd_pipeline::door::{self, Head, RawEvents};
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::keyring::Keyring;
+use pd_pipeline::notify::stage::Notify;
+use pd_pipeline::pacer::{self, Job, Pacer, Statuses};
+use pd_pipeline::purge::{self, Deps, Settings};
+use pd_pipeline::stage::{Body, Cursor, Handle, ProcessEnv, Replica, Stage, Status, Wakeup};
+use pd_store::archive::Archive;
+use pd_store::journal::{AppendResult, Entry, JournalName, JournalStore, ReadResult, Seq};
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
+use uuid::Uuid;
+
+/// Tokio's clock, which a test may pause, plus an offset that a test can advance.
+#[derive(Debug)]
+pub struct TestClock {
+    began: tokio::time::Instant,
+    moved: AtomicI64,
+}
+
+impl TestClock {
+    #[expect(clippy::disallowed_methods, reason = "the clock of a test")]
+    pub fn new() -> Arc<Self> {
+        Arc::new(Self { began: tokio::time::Instant::now(), moved: AtomicI64::new(1_800_000_000_000) })
+    }
+
+    pub fn advance(&self, by: Duration) {
+        self.moved.fetch_add(i64::try_from(by.as_millis()).unwrap(), Ordering::Relaxed);
+    }
+}
+
+#[async_trait]
+impl Clock for TestClock {
+    fn now(&self) -> Timestamp {
+        Timestamp::from_millis(self.moved.load(Ordering::Relaxed)).plus(self.monotonic())
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    async fn sleep(&self, duration: Duration) {
+        tokio::time::sleep(duration).await;
+    }
+}
+
+pub struct Fixture {
+    pub clock: Arc<TestClock>,
+    pub env: ProcessEnv,
+    pub archive: Arc<MemoryArchive>,
+    pub settings: Settings,
+    pub incidents: Replica<Incidents>,
+    pub notify: Replica<Notify>,
+    pub door: Uuid,
+    pub local: mpsc::Receiver<Input>,
+    /// The events that were sent, by address.
+    pub bodies: BTreeMap<EventAddress, String>,
+    stage: Incidents,
+    key: RoutingKey,
+    publish: Publish,
+    handles: (Handle<Incidents>, Handle<Notify>),
+}
+
+struct Publish {
+    incidents: watch::Sender<Arc<Replica<Incidents>>>,
+    state: watch::Sender<Arc<<Incidents as Stage>::State>>,
+    notify: watch::Sender<Arc<Replica<Notify>>>,
+}
+
+/// The handle of a stage that is not running.
+#[expect(clippy::type_complexity, reason = "taken apart at once")]
+fn handle<S: Stage>()
+-> (watch::Sender<Arc<Replica<S>>>, watch::Sender<Arc<S::State>>, Handle<S>, mpsc::Receiver<S::Input>) {
+    let (publish, replica) = watch::channel(Arc::new(Replica::default()));
+    let (publish_state, state) = watch::channel(Arc::new(S::State::default()));
+    let (_, status) = watch::channel(Status::default());
+    let (local, inputs) = mpsc::channel(1024);
+    let landmarks = watch::channel(Arc::default()).1;
+    let halt = mpsc::channel(1).0;
+    (publish, publish_state, Handle { replica, state, status, local, history: landmarks, halt }, inputs)
+}
+
+impl Fixture {
+    /// A new installation with one door of this process.
+    pub async fn new(
+        doors: Arc<dyn JournalStore>,
+        stages: Arc<dyn JournalStore>,
+        key_file: &std::path::Path,
+    ) -> Self {
+        let clock = TestClock::new();
+        let world = ProcessEnv {
+            clock: Arc::clone(&clock) as SharedClock,
+            ids: Arc::new(SystemIds),
+            process: Uuid::from_u128(1),
+            doors,
+            incidents: Arc::clone(&stages),
+            notify: stages,
+            shutdown: CancellationToken::new(),
+        };
+        let (incidents, state, of_incidents, local) = handle();
+        let (notify, _, of_notify, _) = handle();
+        let settings = Settings {
+            snapshot_entries: 1,
+            part_bytes: 8 << 10,
+            every: Duration::from_secs(1),
+            ..Settings::default()
+        };
+        let mut bench = Self {
+            clock,
+            env: world,
+            archive: Arc::new(MemoryArchive::new()),
+            settings,
+            incidents: Replica::default(),
+            notify: Replica::default(),
+            door: Uuid::nil(),
+            local,
+            bodies: BTreeMap::new(),
+            stage: Incidents::new(Wakeup::default()),
+            key: RoutingKey::from_random([7; 16]),
+            publish: Publish { incidents, state, notify },
+            handles: (of_incidents, of_notify),
+        };
+        bench.bootstrap(key_file).await;
+        bench.door = bench.open_door(bench.env.process).await;
+        bench
+    }
+
+    async fn bootstrap(&mut self, key_file: &std::path::Path) {
+        let keyring = Keyring::create(key_file, &SystemIds).unwrap();
+        let key = keyring.new_user_key(&SystemIds);
+        let founding = Bootstrap {
+            id_key: IdKey::new([1, 2]),
+            console: keyring.seal(&key, "console", &SystemIds).unwrap(),
+            user: NewUser {
+                email: keyring.seal(&key, "ann@localhost", &SystemIds).unwrap(),
+                key,
+                name: "ann".into(),
+                role: Role::Owner,
+                time_zone: "UTC".into(),
+                job_title: None,
+                description: None,
+                color: None,
+            },
+            routing_key: self.key,
+            token_sha256: "0".repeat(64).into(),
+        };
+        let command = Command {
+            id: Uuid::from_u128(9),
+            actor: Actor { user: None, token: None },
+            accepted_at: self.clock.now(),
+            idempotency_key: None,
+            operation: Operation::Bootstrap(Box::new(founding)),
+        };
+        self.decide(vec![Input::Command(Box::new(command))], Vec::new()).await;
+        assert_eq!(self.incidents.state.services.len(), 1, "founded");
+    }
+
+    pub async fn open_door(&mut self, process: Uuid) -> Uuid {
+        let (door, at) = (SystemIds.uuid(self.clock.now()), self.clock.now());
+        let registered = door::DoorRegistration { door, process, at, node: "here".to_owned() };
+        let mut body = serde_json::to_vec(&registered).unwrap();
+        body.push(b'\n');
+        self.append(&*Arc::clone(&self.env.doors), &JournalName::door_index(), door::FORMAT, body.into())
+            .await;
+        self.consume().await;
+        door
+    }
+
+    pub async fn append(
+        &self,
+        journal: &dyn JournalStore,
+        log: &JournalName,
+        format: u16,
+        body: Bytes,
+    ) -> Entry {
+        let at = self.clock.now();
+        let entry = Entry { id: SystemIds.uuid(at), writer: self.env.process, at, format, body };
+        let slot = journal.extent(log).await.unwrap().next;
+        assert_eq!(journal.append(log, slot, entry.clone()).await.unwrap(), AppendResult::Appended);
+        entry
+    }
+
+    /// Appends one entry to the door, with one event for each key.
+    pub async fn accept(&mut self, action: &str, keys: &[&str]) {
+        let log = JournalName::door_events(self.door);
+        let seq = self.env.doors.extent(&log).await.unwrap().next.0;
+        let mut batch = Vec::new();
+        for (index, key) in (0..).zip(keys) {
+            let body = serde_json::json!({
+                "routing_key": self.key.as_str(), "event_action": action, "dedup_key": key,
+                "payload": {
+                    "summary": format!("{key} at {seq}"), "source": "s", "severity": "critical",
+                    "custom_details": {"seq": seq, "index": index},
+                },
+            })
+            .to_string();
+            let head = Head {
+                id: SystemIds.uuid(self.clock.now()),
+                at: self.clock.now(),
+                len: body.len(),
+                dedup_key: None,
+                routing_key: None,
+                sent_as: None,
+                ping: None,
+                ..Head::default()
+            };
+            door::encode(&head, body.as_bytes(), &mut batch);
+            self.bodies.insert(EventAddress { door: self.door, seq, index }, body);
+        }
+        self.append(&*Arc::clone(&self.env.doors), &log, door::FORMAT, batch.into()).await;
+    }
+
+    /// Lets the incidents stage decide everything in the doors.
+    pub async fn consume(&mut self) {
+        let (mut inputs, mut cursors) = (Vec::new(), Vec::new());
+        for log in self.stage.sources(&self.incidents.state) {
+            let mut cursor = self.incidents.cursors.get(&log).cloned().unwrap_or_default();
+            let store = self.env.store(&log);
+            let ReadResult::Run { entries, .. } = store.read(&log, cursor.next, 4 << 20).await.unwrap()
+            else {
+                panic!("{log} was truncated at its cursor")
+            };
+            if entries.is_empty() {
+                continue;
+            }
+            for entry in entries {
+                let arrivals = self.stage.read(&log, cursor.next, &entry).unwrap();
+                inputs.extend(arrivals.into_iter().filter_map(|arrival| arrival.input));
+                cursor = Cursor { next: cursor.next.next(), skip: 0, previous: entry.id };
+            }
+            cursors.push((log, cursor));
+        }
+        self.decide(inputs, cursors).await;
+    }
+
+    /// Decides these inputs, appends the facts, and publishes the new state.
+    pub async fn decide(&mut self, inputs: Vec<Input>, cursors: Vec<(JournalName, Cursor)>) {
+        let (facts, _) = Incidents::decide(&self.incidents.state, &inputs, self.clock.now());
+        let body = Body { cursors, dropped: Vec::new(), facts }.encode();
+        let log = JournalName::incidents();
+        let entry =
+            self.append(&*Arc::clone(&self.env.incidents), &log, pd_pipeline::stage::FORMAT, body).await;
+        self.incidents.apply(&log, &entry).unwrap();
+        self.publish.incidents.send_replace(Arc::new(self.incidents.clone()));
+        self.publish.state.send_replace(Arc::clone(&self.incidents.state));
+    }
+
+    /// Lets the notify stage record that it has read the whole incidents journal.
+    pub async fn notify(&mut self) {
+        let cursor = Cursor { next: self.incidents.next, skip: 0, previous: self.incidents.previous };
+        let body = Body::<()> {
+            cursors: vec![(JournalName::incidents(), cursor)],
+            dropped: Vec::new(),
+            facts: Vec::new(),
+        }
+        .encode();
+        let log = JournalName::notify();
+        let entry = self.append(&*Arc::clone(&self.env.notify), &log, pd_pipeline::stage::FORMAT, body).await;
+        self.notify.apply(&log, &entry).unwrap();
+        self.publish.notify.send_replace(Arc::new(self.notify.clone()));
+    }
+
+    pub fn deps(&self) -> Deps<Incidents, Notify> {
+        Deps {
+            world: self.env.clone(),
+            archive: Arc::clone(&self.archive) as Arc<dyn Archive>,
+            incidents: self.handles.0.clone(),
+            notify: self.handles.1.clone(),
+            settings: self.settings,
+        }
+    }
+
+    pub fn jobs(&self) -> Vec<Box<dyn Job>> {
+        purge::jobs(&self.deps())
+    }
+
+    pub fn pacer(&self) -> (Pacer, watch::Receiver<Statuses>) {
+        let (clock, ids) = (Arc::clone(&self.env.clock), Arc::clone(&self.env.ids));
+        let settings = pacer::Settings { pause: Duration::from_millis(1), ..pacer::Settings::default() };
+        Pacer::new(clock, ids, self.env.shutdown.clone(), settings)
+    }
+
+    /// Runs every job once, as a process does after its start.
+    pub async fn run_jobs(&self) {
+        let (pacer, _) = self.pacer();
+        for mut job in self.jobs() {
+            job.round(&mut pacer.pace(job.name())).await.unwrap();
+        }
+    }
+
+    /// Checks that nothing was deleted that is still needed: both states can be loaded and are unchanged; the entry
+    /// before every cursor exists; the first and the latest event of every alert can be read completely.
+    pub async fn assert_nothing_missing(&self) {
+        let loaded =
+            Replica::<Incidents>::load(&*self.env.incidents, &JournalName::incidents()).await.unwrap();
+        assert!(loaded.lines().eq(self.incidents.lines()), "the loaded incidents state differs");
+        let loaded = Replica::<Notify>::load(&*self.env.notify, &JournalName::notify()).await.unwrap();
+        assert!(loaded.lines().eq(self.notify.lines()), "the loaded notify state differs");
+        let of_notify = self.notify.cursors.iter();
+        for (log, cursor) in self.incidents.cursors.iter().chain(of_notify) {
+            let known = log.as_str().starts_with("door/") && log.as_str() != "door/index";
+            let open = self.incidents.state.doors.keys().any(|door| {
+                *log == JournalName::door_events(*door) || *log == JournalName::door_commands(*door)
+            });
+            if known && !open {
+                continue;
+            }
+            let before = self.env.store(log).read(log, Seq(cursor.next.0 - 1), 1).await.unwrap();
+            let ReadResult::Run { entries, .. } = before else {
+                panic!("{log} lost the entry before its cursor")
+            };
+            assert_eq!(entries[0].id, cursor.previous, "{log}");
+        }
+        let whole =
+            RawEvents::new(Arc::clone(&self.env.doors), Arc::clone(&self.archive) as Arc<dyn Archive>);
+        for alert in self.incidents.state.incidents.values().flat_map(|incident| incident.alerts.iter()) {
+            for address in [alert.first, alert.latest] {
+                let event = whole.event(address).await.unwrap();
+                let event = event.unwrap_or_else(|| panic!("the event {address} is missing"));
+                assert_eq!(*event.body, *self.bodies[&address]);
+            }
+        }
+    }
+
+    pub async fn first_slot(&self, log: &JournalName) -> u64 {
+        self.env.store(log).extent(log).await.unwrap().first.0
+    }
+}

@@ -1,0 +1,80 @@
+//! Creates users with phones, pages them, and reads the result from the timeline.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::{Rig, event};
+
+/// How long something immediate may take on a busy machine.
+const SOON: Duration = Duration::from_secs(60);
+
+pub const ANN: &str = "+4917012345671";
+
+/// Creates a user with these contact methods: the type, the number, and after how many minutes it is used.
+pub fn user(rig: &Rig, name: &str, methods: &[(&str, &str, u32)]) -> String {
+    let user = json!({"user": {"type": "user", "name": name, "email": format!("{name}@example.com")}});
+    let user = rig.rest("POST", "/users", Some(&user))["user"]["id"].as_str().unwrap().to_owned();
+    for list in ["notification_rules", "contact_methods"] {
+        for it in rig.list(&format!("/users/{user}/{list}"), list) {
+            rig.rest("DELETE", &format!("/users/{user}/{list}/{}", it["id"].as_str().unwrap()), None);
+        }
+    }
+    for (kind, number, delay) in methods {
+        let method = json!({"contact_method": {
+            "type": format!("{kind}_contact_method"), "label": "mine", "address": number,
+        }});
+        let method = rig.rest("POST", &format!("/users/{user}/contact_methods"), Some(&method));
+        let rule = json!({"notification_rule": {
+            "type": "assignment_notification_rule", "start_delay_in_minutes": delay, "urgency": "high",
+            "contact_method": {
+                "id": method["contact_method"]["id"], "type": format!("{kind}_contact_method_reference"),
+            },
+        }});
+        rig.rest("POST", &format!("/users/{user}/notification_rules"), Some(&rule));
+    }
+    user
+}
+
+/// Opens an incident that pages this user at once: the first page of a service does not wait for a bundle. Returns its number.
+pub fn open(rig: &Rig, user: &str) -> u64 {
+    let number = rig.get("/status").json()["status"]["incidents"]["opened"].as_u64().unwrap() + 1;
+    let (name, key) = (format!("shop {number}"), format!("{number:a>32}"));
+    let level = json!({"delay": "30m", "targets": [{"user": format!("{user}@example.com")}]});
+    rig.apply(&json!({
+        "escalation_policies": [{"name": name, "levels": [level]}],
+        "services": [{"name": name, "escalation_policy": name, "integrations": [{"name": "events", "key": key}]}],
+    }));
+    assert_eq!(rig.post_event(&event(&key, "trigger", &format!("db{number}"))).status, 202);
+    rig.wait_until("it is open", SOON, || !incident(rig, number).is_null());
+    number
+}
+
+/// The same, and waits until the page is recorded as sent.
+pub fn open_and_page(rig: &Rig, user: &str) -> u64 {
+    let number = open(rig, user);
+    rig.wait_until("it is sent", SOON, || outcomes(rig, number).first().is_some_and(|it| it.0 == "success"));
+    number
+}
+
+pub fn incident(rig: &Rig, number: u64) -> Value {
+    let incidents = rig.list("/incidents", "incidents");
+    incidents.into_iter().find(|it| it["incident_number"] == number).unwrap_or_default()
+}
+
+/// An incident's log entries of one type, such as `acknowledge`.
+pub fn entries(rig: &Rig, number: u64, kind: &str) -> Vec<Value> {
+    let incident = incident(rig, number);
+    let Some(id) = incident["id"].as_str() else { return Vec::new() };
+    let entries = rig.list(&format!("/incidents/{id}/log_entries"), "log_entries");
+    entries.into_iter().filter(|entry| entry["type"] == format!("{kind}_log_entry")).collect()
+}
+
+/// What became of an incident's messages, the latest first: status and detail.
+pub fn outcomes(rig: &Rig, number: u64) -> Vec<(String, String)> {
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let entries = entries(rig, number, "notify");
+    let sent = entries.iter().map(|entry| &entry["channel"]["notification"]);
+    sent.map(|it| (text(&it["status"]), text(&it["detail"]))).collect()
+}
+

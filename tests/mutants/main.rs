@@ -1,0 +1,104 @@
+//! The mutation tier: the simulation must find each deliberate bug in `pd_base::mutants`.
+#![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests; the output names seeds")]
+
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+
+use pd_base::mutants::{self, Mutant};
+use pd_kit::simulation::{Mode, run};
+
+/// These modes share one installation, so a bug that one of them finds may be found by another.
+const MODES: [Mode; 3] = [Mode::Safety, Mode::Liveness, Mode::Overload];
+
+/// How many other seeds are tried if a bug's own seed does not find it.
+const OTHER_SEEDS: u64 = 12;
+
+/// For each deliberate bug, a seed that finds it; `cargo bench --bench simulation -- --mutants` searches new ones.
+const FOUND_BY: &[(Mutant, u64, Mode)] = &[
+    (Mutant::CursorApart, 1, Mode::Safety),
+    (Mutant::SendBeforeClaim, 1, Mode::Safety),
+    (Mutant::TakenIgnored, 1, Mode::Safety),
+    (Mutant::TruncatedIsNothingNew, 24, Mode::Liveness),
+    (Mutant::GapIsLoss, 6, Mode::Safety),
+    (Mutant::GroundTakenForGranted, 118, Mode::Safety),
+    (Mutant::SnapshotWithoutDigest, 1, Mode::Safety),
+    (Mutant::ClosedWithoutDraining, 1, Mode::Safety),
+    (Mutant::GivenUpHalfDrained, 1, Mode::Safety),
+    (Mutant::OtherStageForgotten, 28, Mode::Liveness),
+    (Mutant::AnswerBeforeAppend, 1, Mode::Safety),
+    (Mutant::RepeatedWithNewId, 12, Mode::Safety),
+    (Mutant::IdempotencyForgotten, 3, Mode::Safety),
+    (Mutant::NeverStepsIn, 1, Mode::Overload),
+    (Mutant::TimerKeptAfterAck, 1, Mode::Safety),
+    (Mutant::NoClockBound, 1, Mode::Overload),
+    (Mutant::StaleResolveApplies, 3, Mode::Liveness),
+    (Mutant::UnknownSentAgain, 1, Mode::Overload),
+    (Mutant::DeadlineIgnored, 13, Mode::Safety),
+    (Mutant::NoLastLook, 1, Mode::Overload),
+    (Mutant::RetryWithoutBudget, 9, Mode::Overload),
+    (Mutant::MissedRoundsCaughtUp, 1, Mode::Overload),
+    (Mutant::OverdueByLateness, 1, Mode::Overload),
+    (Mutant::LaterMessageAnswered, 1, Mode::Answers),
+    (Mutant::NamedMessageIgnored, 4, Mode::Answers),
+    (Mutant::InformingIsAsking, 3, Mode::Answers),
+    (Mutant::UndeliveredIsAnswered, 13, Mode::Answers),
+    (Mutant::RightNotChecked, 3, Mode::Answers),
+    (Mutant::TokenOutlivesRestore, 3, Mode::Answers),
+    (Mutant::AnswerDecidedAgain, 2, Mode::Answers),
+    (Mutant::IdleAnswerNotStored, 2, Mode::Answers),
+    (Mutant::PositionSkips, 2, Mode::Answers),
+    (Mutant::PollNeverTakenOver, 2, Mode::Answers),
+    (Mutant::ReportsNotAwaited, 2, Mode::Answers),
+    (Mutant::ReportLeadsNowhere, 2, Mode::Answers),
+    (Mutant::ForwardOvertakes, 1, Mode::Answers),
+    (Mutant::ForwardUnknownIsSent, 18, Mode::Answers),
+    (Mutant::EventsOvertake, 1, Mode::Answers),
+    (Mutant::EventCancelledByResolve, 1, Mode::Answers),
+    (Mutant::OutdatedResolveApplies, 2, Mode::Senders),
+    (Mutant::OutdatedTriggerOpens, 2, Mode::Senders),
+    (Mutant::AwayIgnored, 1, Mode::Senders),
+];
+
+/// Bugs found by unit tests instead: those below the trait for journals, which the simulation replaces, those that need
+/// more events than it sends, and those that hardly ever have an effect in it.
+const FOUND_BY_UNIT_TESTS: &[Mutant] = &[
+    Mutant::NoSealOnTruncation,
+    Mutant::BacklogWithoutBound,
+    Mutant::HedgeWhenAllIsSlow,
+    Mutant::SettledWithoutFence,
+    Mutant::ReadWithoutFence,
+    Mutant::WarningIgnored,
+];
+
+#[test]
+fn deliberate_bugs_are_found() {
+    let with_seed: Vec<_> =
+        FOUND_BY.iter().map(|(mutant, ..)| *mutant).chain(FOUND_BY_UNIT_TESTS.iter().copied()).collect();
+    assert_eq!(with_seed, Mutant::ALL, "each has a seed, in order");
+    let next = AtomicUsize::new(0);
+    let missed = Mutex::new(Vec::new());
+    let work = || {
+        while let Some((mutant, seed, mode)) = FOUND_BY.get(next.fetch_add(1, Ordering::Relaxed)) {
+            mutants::set(Some(*mutant));
+            let finds = |(seed, mode): &(u64, Mode)| !run(*seed, *mode, false).failures.is_empty();
+            if !finds(&(*seed, *mode)) {
+                // A change of the program can change what a seed does: another seed that finds the bug is printed.
+                let modes = if MODES.contains(mode) { &MODES } else { std::slice::from_ref(mode) };
+                let seeds = 1..OTHER_SEEDS * (MODES.len() / modes.len()) as u64;
+                match seeds.flat_map(|seed| modes.iter().map(move |mode| (seed, *mode))).find(finds) {
+                    Some((seed, mode)) => println!("{mutant:?}: now found by {seed}, {mode:?}"),
+                    None => missed.lock().unwrap().push(format!("{mutant:?}: {}", mutant.says())),
+                }
+            }
+            mutants::set(None);
+        }
+    };
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(work);
+        }
+    });
+    let missed = missed.into_inner().unwrap();
+    assert!(missed.is_empty(), "not found any more:\n{}", missed.join("\n"));
+}

@@ -1,0 +1,96 @@
+//! Backups of an installation on PostgreSQL, and restores to it, through the real binary.
+
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use pd_kit::bench::server::page_by_webhook;
+use pd_kit::doubles::http;
+use pd_kit::postgres::{shared, url};
+use pd_kit::rig::http::Connection;
+use pd_kit::rig::{Rig, event};
+
+use super::{TIMEOUT, configuration, offline, open_incident, triggered};
+
+const WEBHOOKS: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n";
+
+#[test]
+fn a_backup_under_load_is_restored_to_postgres_and_to_files() {
+    let server = shared();
+    let (schema, hook, backups) = (server.new_schema(), http::Server::start(), tempfile::tempdir().unwrap());
+    let url = url(&[server.address], &schema);
+    let mut rig =
+        Rig::prepare(&format!("{}{WEBHOOKS}[backup]\ndir = {:?}\n", configuration(&url), backups.path()));
+    rig.ok(&["store", "init", &url]);
+    rig.up();
+    page_by_webhook(&rig, &hook.url());
+    open_incident(&rig, "before");
+    hook.wait_for(1, TIMEOUT);
+    rig.wait_until("the daily backup", TIMEOUT, || {
+        rig.get("/status").json()["status"]["safeguards"]["last_backup_at"].is_string()
+    });
+    assert!(offline(&rig, &["journal", "incidents"]).1.contains("disk of before"));
+
+    let (is_over, context) = (AtomicBool::new(false), rig.context().clone());
+    let backup = backups.path().join("by-hand");
+    let backup = backup.to_str().unwrap();
+    let (code, said) = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let (mut connection, body) = (
+                Connection::open(&context.address).unwrap(),
+                event(&context.routing_key, "trigger", "before"),
+            );
+            while !is_over.load(Relaxed) {
+                connection.request("POST", "/v2/enqueue", "", Some(body.to_string().as_bytes())).unwrap();
+            }
+        });
+        let made = offline(&rig, &["backup", backup]);
+        is_over.store(true, Relaxed);
+        made
+    });
+    assert_eq!(code, 0, "{said}");
+    open_incident(&rig, "after");
+    hook.wait_for(2, TIMEOUT);
+
+    assert_eq!(rig.term(), Some(0));
+    assert!(offline(&rig, &["restore", backup, "--replace"]).1.contains("within the last minute"));
+    server.sql(&format!("UPDATE {schema}.process SET at = at - 60000"));
+    assert!(offline(&rig, &["restore", backup]).1.contains("already holds data"));
+    let (code, said) = offline(&rig, &["restore", backup, "--replace"]);
+    assert_eq!(code, 0, "{said}");
+    let aside = rig
+        .data()
+        .read_dir()
+        .unwrap()
+        .flatten()
+        .find(|file| file.file_name().to_string_lossy().starts_with("replaced-"));
+    assert!(
+        rig.ok(&[
+            "journal",
+            "incidents",
+            "--limit",
+            "100000",
+            "--data",
+            aside.unwrap().path().to_str().unwrap()
+        ])
+        .contains("disk of after")
+    );
+
+    // The same backup on a new machine with an empty database, and on one with files.
+    let other_url = server.new_url();
+    rig.ok(&["store", "init", &other_url]);
+    let mut rigs = vec![rig];
+    for settings in [configuration(&other_url) + WEBHOOKS, WEBHOOKS.to_owned()] {
+        let mut other = Rig::prepare(&settings);
+        std::fs::write(other.home().join("pd.toml"), &settings).unwrap();
+        let (code, said) = offline(&other, &["restore", backup]);
+        assert_eq!(code, 0, "{said}");
+        other.use_credentials_of(&context);
+        rigs.push(other);
+    }
+    for (number, rig) in rigs.iter_mut().enumerate() {
+        rig.up();
+        open_incident(rig, "restored");
+        assert!(triggered(rig).contains("before") && !triggered(rig).contains("after"));
+        assert_eq!(hook.wait_for(3 + number, TIMEOUT).len(), 3 + number);
+    }
+    assert!(hook.requests()[2..].iter().all(|page| String::from_utf8_lossy(&page.body).contains("restored")));
+}

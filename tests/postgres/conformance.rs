@@ -1,0 +1,81 @@
+//! The checks that every store must pass, on PostgreSQL.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_kit::conformance::stores::retrying;
+use pd_kit::conformance::{archive_model, journal_model, start_later};
+use pd_store::archive::Archive;
+use pd_store::journal::{JournalName, JournalStore, Seq};
+use proptest::collection::vec;
+use proptest::prelude::ProptestConfig;
+use pd_store::shared::Namespace;
+use pd_kit::conformance::content::{create_installation, in_files, on_cluster, stores};
+use pd_kit::conformance::moves::{new_move, run, run_until};
+
+use crate::{archive, create, database, journals};
+
+pd_kit::journal_tests!(with_journals);
+pd_kit::archive_tests!(with_archive);
+
+async fn with_journals(case: impl AsyncFn(&Arc<dyn JournalStore>)) { case(&retrying(journals(&database().await).await)).await; }
+
+async fn with_archive(case: impl AsyncFn(&dyn Archive)) { case(&archive(&database().await).await).await; }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_journal_on_postgres_may_begin_later() {
+    let database = database().await;
+    let of = journals(&database).await;
+    let begin = async |log: &JournalName, first| of.begin_at(log, Seq(first)).await;
+    start_later::check(of.clone(), begin, async || journals(&database).await as Arc<dyn JournalStore>)
+        .await;
+}
+
+#[test]
+fn postgres_does_what_the_model_does() {
+    let config = ProptestConfig {
+        cases: 6,
+        source_file: Some(file!()),
+        max_shrink_iters: 8,
+        ..ProptestConfig::default()
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let done = proptest::test_runner::TestRunner::new(config).run(&journal_model::steps(), |steps| {
+        runtime.block_on(async {
+            let database = database().await;
+            journal_model::compare(journal_model::Shared::new(database, Namespace::JOURNALS).await, steps, Duration::ZERO).await;
+        });
+        Ok(())
+    });
+    done.unwrap();
+}
+
+#[test]
+fn postgres_answers_as_the_model() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let config = ProptestConfig { cases: 20, source_file: Some(file!()), ..ProptestConfig::default() };
+    let played = proptest::test_runner::TestRunner::new(config).run(&vec(archive_model::step(), 1..25), |steps| {
+        runtime.block_on(async {
+            let database = database().await;
+            archive_model::play(archive_model::Shared::open(database, Namespace::ARCHIVE).await, steps).await
+        })
+    });
+    played.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_installation_moves_to_postgres_and_back() {
+    let server = pd_kit::postgres::shared();
+    let (data, url) = (tempfile::tempdir().unwrap(), server.new_url());
+    let data = data.path();
+    create_installation(data).await;
+    create(&url).await;
+    let before = in_files(data, "pd").await;
+    let there = new_move(&stores("sqlite:pd.db"), &stores(&url), data);
+    assert!(run_until(&there, |progress| progress.done >= 300).await.is_none());
+    run(&there).await.unwrap();
+    assert_eq!(on_cluster(&there.to.incidents).await, before);
+    run(&new_move(&there.to, &stores("sqlite:back.db"), data)).await.unwrap();
+    assert_eq!(in_files(data, "back").await, before);
+}
+

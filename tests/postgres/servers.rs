@@ -1,0 +1,169 @@
+//! Two real servers on a primary and its standby: what senders, responders and operators see of a failover.
+
+use std::io::Write as _;
+use std::time::Duration;
+
+use pd_kit::datacenter::{Installation, Pace, drill, on_postgres};
+use pd_kit::doubles::http;
+use pd_kit::postgres::{Server, url};
+use pd_kit::rig::Rig;
+
+use super::{TIMEOUT, offline, open_incident, triggered};
+
+const PACE: Pace = Pace {
+    senders: 2,
+    pause: Duration::from_millis(100),
+    before: Duration::from_secs(1),
+    during: Duration::from_secs(2),
+    asleep: Duration::ZERO,
+    after: Duration::from_secs(2),
+};
+
+fn watch(contact: &http::Server, blind_after: &str) -> String {
+    format!("[watch]\ncontact_webhook = {:?}\nblind_after = {blind_after:?}\n", contact.url())
+}
+
+fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).into_owned()
+}
+
+fn wait_until_refused(server: &Rig, reason: &str) {
+    server.wait_until(reason, TIMEOUT, || text(&server.get("/health").body).contains(reason));
+    let refused = server.trigger("refused");
+    // It is refused before it is tried, so for certain and without a wait.
+    assert!(refused.status == 503 && text(&refused.body).contains(reason), "{refused}");
+    assert!(!refused.header("retry-after").is_empty());
+}
+
+#[test]
+fn nothing_is_lost_or_repeated_in_the_worst_failover_and_the_end_of_replication_is_an_incident() {
+    let (primary, standby) = Server::pair();
+    let (url, contact) =
+        (url(&[primary.address, standby.address], &primary.new_schema()), http::Server::start());
+    let mut installation = Installation::on_postgres(&url, &watch(&contact, "1s"));
+    let first = &installation.servers[0];
+    let (code, said) = offline(first, &["store", "check"]);
+    assert!(
+        code == 0 && said.contains("survives the loss of the primary") && said.contains(": standby, "),
+        "{said}"
+    );
+    assert!(first.ok(&["status"]).contains(&format!("primary {}", primary.address)));
+    assert!(first.ok(&["store", "upgrade"]).contains("already"), "a new installation has the newest format");
+    let (report, passed) = drill(&installation, 0, &["slow-store", "--by", "50ms", "--for", "2s"]);
+    assert!(passed, "{report}");
+
+    let figures = on_postgres::interrupt_database(&mut installation, "failover", &PACE, || {
+        standby.crash();
+        // Each way in which commits become visible without the standby.
+        for function in ["pg_cancel_backend", "pg_terminate_backend"].repeat(5) {
+            primary.sql(&format!("SELECT pg_sleep(0.1); SELECT {function}(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"));
+        }
+        primary.crash();
+        primary.up();
+        assert!(contact.wait_for(2, TIMEOUT).iter().all(|alert| text(&alert.body).contains("pd is blind")));
+        primary.crash();
+        standby.up();
+        standby.promote();
+    });
+    // Not by a macro: the figures are of interest when the test passes, too.
+    let _ = writeln!(std::io::stderr(), "{figures}");
+    assert_eq!(figures.broken_promises(), Vec::<String>::new(), "{}", installation.said());
+
+    // The new primary has no standby.
+    let first = &installation.servers[0];
+    let is_told = || first.ok(&["list", "--service", "pd"]).contains("no synchronous standby");
+    first.wait_until("an incident about the replication", TIMEOUT, is_told);
+    let doctor = first.pd(&["doctor"]);
+    assert!(
+        !doctor.status.success() && text(&doctor.stdout).contains("no synchronous standby"),
+        "{doctor:?}"
+    );
+    assert_eq!(offline(first, &["store", "check"]).0, 1);
+    standby.crash();
+    wait_until_refused(first, "the store is not available");
+}
+
+#[test]
+fn after_a_loss_all_servers_stop_loudly_until_one_command_recovers() {
+    let (primary, standby) = Server::asynchronous_pair();
+    let (url, contact) =
+        (url(&[primary.address, standby.address], &primary.new_schema()), http::Server::start());
+    let more = watch(&contact, "1h") + "[store.postgres]\nreplication = \"none\"\n";
+    let mut installation = Installation::on_postgres(&url, &more);
+    let Installation { servers, hook, .. } = &mut installation;
+    open_incident(&servers[0], "kept");
+    hook.wait_for(1, TIMEOUT);
+    primary.wait_for_standby();
+    standby.crash();
+    // It never sees what is lost.
+    servers[1].kill9();
+    open_incident(&servers[0], "lost");
+    hook.wait_for(2, TIMEOUT);
+    primary.crash();
+    standby.up();
+    standby.promote();
+
+    wait_until_refused(&servers[0], "pd recover --apply");
+    assert!(text(&contact.wait_for(1, TIMEOUT)[0].body).contains("its database has lost entries"));
+    servers[1].spawn();
+    contact.wait_for(2, TIMEOUT);
+    for command in [&["recover"][..], &["store", "check"]] {
+        let (code, said) = offline(&servers[0], command);
+        assert!(code == 1 && said.contains("the journal "), "{said}");
+    }
+    assert_eq!(hook.requests().len(), 2);
+
+    let (code, said) = offline(&servers[0], &["recover", "--apply"]);
+    assert_eq!(code, 0, "{said}");
+    for server in servers.iter_mut() {
+        // As a supervisor would.
+        assert_eq!(
+            server.wait_for_exit(TIMEOUT).and_then(|status| status.code()),
+            Some(1),
+            "{}",
+            server.output()
+        );
+        server.up();
+    }
+    open_incident(&servers[1], "later");
+    assert!(triggered(&servers[1]).contains("kept") && !triggered(&servers[1]).contains("lost"));
+    let pages = hook.wait_for(3, TIMEOUT);
+    assert!(pages.len() == 3 && text(&pages[2].body).contains("later"), "{pages:?}");
+    assert_eq!(offline(&servers[0], &["recover"]).0, 0);
+}
+
+/// As the chart and the compose file do it.
+#[test]
+fn two_servers_begin_at_once_with_a_key_that_was_made_for_them() {
+    let server = pd_kit::postgres::shared();
+    let settings = super::configuration(&server.new_url());
+    let mut rigs = ["one", "two"].map(|node| Rig::prepare(&format!("node = {node:?}\n{settings}")));
+    let key = rigs[0].secret_file("key", &format!("{}A=\n", "5a".repeat(21)));
+    std::thread::scope(|scope| {
+        for rig in &mut rigs {
+            let (settings, key) = (&settings, &key);
+            scope.spawn(move || {
+                std::fs::write(rig.home().join("pd.toml"), settings).unwrap();
+                let (code, said) = offline(rig, &["store", "init", "--key-file", key]);
+                assert_eq!(code, 0, "{said}");
+                rig.spawn();
+            });
+        }
+    });
+    let founders = || rigs.iter().filter(|rig| rig.output().contains("first start")).count();
+    rigs[0].wait_until("one sets the installation up", TIMEOUT, || founders() > 0);
+    for rig in &rigs {
+        rig.wait_until("it gives out a token", TIMEOUT, || offline(rig, &["admin", "token"]).0 == 0);
+        assert!(
+            !rig.output().contains("does not open") && !rig.output().contains("others can read"),
+            "{}",
+            rig.output()
+        );
+    }
+    assert_eq!(founders(), 1);
+
+    let other = rigs[0].secret_file("other", &"A".repeat(43));
+    assert_eq!(offline(&rigs[0], &["store", "init", "--key-file", &other]).0, 0);
+    let kept = rigs[0].shell("cat data/key.replaced-*").stdout;
+    assert_eq!(kept, std::fs::read(key).unwrap());
+}

@@ -1,0 +1,205 @@
+//! Commits that are visible and not replicated: nothing may rely on one, since the failover that follows loses it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use bytes::Bytes;
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use pd_kit::archived::{Closed, event};
+use pd_kit::postgres::{HOSTILE_DEFAULTS, Server, url};
+use pd_store::archive::{Archive as _, Filter};
+use pd_store::journal::{AppendResult, JournalName, Seq, Snapshot};
+use pd_store::shared::SharedJournals;
+use pd_store::shared::archive::SharedArchive;
+
+use super::{archive, create, journals, open, settled};
+use pd_kit::conformance::stores::{entry, journal_name};
+
+const WAITING: &str = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+
+/// What ends a commit's wait for the standby.
+#[derive(Clone, Copy)]
+enum Interruption {
+    Cancel,
+    Terminate,
+    /// The first wait only; later ones are terminated.
+    Restart,
+}
+
+fn interrupt_waits(primary: &Server, how: Interruption, is_over: &AtomicBool) {
+    if let Interruption::Restart = how {
+        primary.wait_for(&format!("SELECT count(*) > 0 {WAITING}"));
+        primary.crash();
+        primary.up();
+    }
+    let function = if let Interruption::Cancel = how { "pg_cancel_backend" } else { "pg_terminate_backend" };
+    while !is_over.load(Relaxed) {
+        primary.sql(&format!("SELECT {function}(pid) {WAITING}; SELECT pg_sleep(0.02)"));
+    }
+}
+
+/// Each is about what the one before has left visible.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Operation {
+    Append,
+    AppendAgain,
+    AppendAnother,
+    Read,
+    Extent,
+    Close,
+    ReadClosed,
+    PutPart,
+    Seal,
+    ListSnapshots,
+    PutIncident,
+    CountIncidents,
+    PutEvent,
+}
+
+/// A process that has not failed yet, and so asks the primary without looking for it first.
+struct Process {
+    journals: Arc<dyn SharedJournals>,
+    archive: SharedArchive,
+}
+
+impl Process {
+    async fn start(url: &str, log: &JournalName) -> Self {
+        let database = open(url).await;
+        let process = Self { journals: journals(&database).await, archive: archive(&database).await };
+        assert_eq!(process.journals.append(log, Seq(0), entry(0, 20)).await, Ok(AppendResult::Appended));
+        process
+    }
+
+    /// Whether the operation has an answer that a caller would rely on.
+    async fn is_answered(&self, operation: Operation, log: &JournalName) -> bool {
+        let Self { journals, archive } = self;
+        let snapshot = Snapshot {
+            at: Seq(1),
+            previous: entry(0, 20).id,
+            parts: 1,
+            digest: [1; 32],
+            taken_at: Timestamp::EPOCH,
+        };
+        match operation {
+            Operation::Append | Operation::AppendAgain => {
+                journals.append(log, Seq(1), entry(1, 20)).await.is_ok()
+            }
+            Operation::AppendAnother => journals.append(log, Seq(1), entry(9, 20)).await.is_ok(),
+            Operation::Read => journals.read(log, Seq(1), 100).await.is_ok(),
+            Operation::Extent => journals.extent(log).await.is_ok(),
+            Operation::Close => journals.close(log).await.is_ok(),
+            Operation::ReadClosed => journals.read(log, Seq(2), 100).await.is_ok(),
+            Operation::PutPart => {
+                journals.put_snapshot_part(log, Seq(1), 0, Bytes::from("part")).await.is_ok()
+            }
+            Operation::Seal => journals.seal_snapshot(log, snapshot).await.is_ok(),
+            Operation::ListSnapshots => journals.snapshots(log).await.is_ok(),
+            Operation::PutIncident => archive.put(vec![Closed::new(1, 0).build()]).await.is_ok(),
+            Operation::CountIncidents => archive.count(&Filter::default()).await.is_ok_and(|count| count > 0),
+            Operation::PutEvent => archive.put_events(vec![event(1, 1, 0, 0)]).await.is_ok(),
+        }
+    }
+}
+
+/// Returns the deliberate bugs with which something was answered that the failover has lost.
+fn fail_over(how: Interruption) -> BTreeSet<Mutant> {
+    use Operation::*;
+    let all = [
+        Append,
+        AppendAgain,
+        AppendAnother,
+        Read,
+        Extent,
+        Close,
+        Close,
+        ReadClosed,
+        PutPart,
+        Seal,
+        Seal,
+        PutPart,
+        ListSnapshots,
+        PutIncident,
+        PutIncident,
+        CountIncidents,
+        PutEvent,
+    ];
+    let cases = [
+        (None, &all[..]),
+        (Some(Mutant::SettledWithoutFence), &[Append, AppendAgain]),
+        (Some(Mutant::ReadWithoutFence), &[Append, Read]),
+        (Some(Mutant::WarningIgnored), &[Append]),
+    ];
+    let (primary, standby) = Server::pair();
+    primary.sql(HOSTILE_DEFAULTS);
+    let schema = primary.new_schema();
+    let url = url(&[primary.address, standby.address], &schema);
+    // One thread, since a deliberate bug is that of a thread.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let mut steps = Vec::new();
+    runtime.block_on(async {
+        create(&url).await;
+        for (case, (mutant, operations)) in cases.into_iter().enumerate() {
+            let log = journal_name(&format!("case-{case}"));
+            for operation in operations {
+                steps.push((mutant, *operation, Process::start(&url, &log).await, log.clone()));
+            }
+        }
+    });
+
+    standby.crash();
+    let (is_over, mut answered) = (AtomicBool::new(false), Vec::new());
+    std::thread::scope(|scope| {
+        scope.spawn(|| interrupt_waits(&primary, how, &is_over));
+        for (mutant, operation, process, log) in &steps {
+            mutants::set(*mutant);
+            if *operation == PutEvent {
+                // As if another process had failed to: this one finds that it has nothing to write.
+                let door = event(1, 1, 0, 0).address.door;
+                primary.sql(&format!("SET synchronous_commit = local; INSERT INTO {schema}.archived_event VALUES ('{door}', 1, 0, 0, '\\x00')"));
+            }
+            if runtime.block_on(process.is_answered(*operation, log)) {
+                answered.push((*mutant, *operation));
+            }
+            // After a restart.
+            primary.wait_for("SELECT true");
+        }
+        mutants::set(None);
+        is_over.store(true, Relaxed);
+    });
+    let counts = ["entry WHERE seq = 1", "journal WHERE closed", "snapshot", "archived"];
+    let count =
+        |server: &Server| counts.map(|rows| server.sql(&format!("SELECT count(*) FROM {schema}.{rows}")));
+    assert_eq!(count(&primary), ["4", "1", "1", "2"], "they are visible");
+    primary.crash();
+    standby.up();
+    standby.promote();
+    assert_eq!(count(&standby), ["0"; 4], "and lost");
+    assert!(answered.iter().all(|(mutant, _)| mutant.is_some()), "{answered:?}");
+
+    // Nobody has relied on them, so each process goes on, and none sees a loss.
+    for (_, operation, process, log) in steps.iter().filter(|(mutant, ..)| mutant.is_none()) {
+        runtime.block_on(settled(async || process.journals.extent(log).await));
+        assert!(runtime.block_on(process.is_answered(*operation, log)), "{operation:?}");
+    }
+    answered.into_iter().filter_map(|(mutant, _)| mutant).collect()
+}
+
+#[test]
+fn a_cancelled_commit_is_not_relied_on() {
+    let found = fail_over(Interruption::Cancel);
+    assert_eq!(found, [Mutant::SettledWithoutFence, Mutant::ReadWithoutFence, Mutant::WarningIgnored].into());
+}
+
+#[test]
+fn a_terminated_commit_is_not_relied_on() {
+    let found = fail_over(Interruption::Terminate);
+    assert_eq!(found, [Mutant::SettledWithoutFence, Mutant::ReadWithoutFence].into());
+}
+
+#[test]
+fn a_commit_before_a_restart_is_not_relied_on() {
+    let found = fail_over(Interruption::Restart);
+    assert_eq!(found, [Mutant::SettledWithoutFence, Mutant::ReadWithoutFence].into());
+}
