@@ -5,6 +5,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use data_encoding::HEXLOWER;
 use pd_base::fields::{is_default, present};
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
@@ -247,10 +248,7 @@ impl RoutingKey {
     /// A key from 16 random bytes.
     pub fn from_random(random: [u8; 16]) -> Self {
         let mut text = [0; 32];
-        for (byte, digits) in random.iter().zip(text.chunks_exact_mut(2)) {
-            digits[0] = b"0123456789abcdef"[usize::from(byte >> 4)];
-            digits[1] = b"0123456789abcdef"[usize::from(byte & 15)];
-        }
+        HEXLOWER.encode_mut(&random, &mut text);
         Self(text)
     }
 

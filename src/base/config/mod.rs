@@ -15,7 +15,7 @@ pub use postgres::{Postgres, PostgresUrl, Replication, SslMode};
 pub use problem::{Error, Problem};
 pub use section::{Reader, Section};
 pub use store::{Cassandra, CassandraUrl, CommitlogSync, StoreUrl, Stores, TlsFiles, stores};
-pub use suggest::{distance, nearest};
+pub use suggest::nearest;
 pub use value::{
     Cidr, Relay, Security, address_literal, duration, exact_duration, helo, http_url, mailbox, non_empty,
     path, size, timeout, url, within,

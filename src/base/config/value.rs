@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use ipnet::IpNet;
 use lettre::message::Mailbox;
 use url::Url;
 
@@ -125,25 +126,12 @@ pub fn within(text: &str, min: Duration, max: Duration, range: &str) -> Result<D
 
 /// A network: an address and how many of its first bits count.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Cidr {
-    address: IpAddr,
-    bits: u8,
-}
+pub struct Cidr(IpNet);
 
 impl Cidr {
     /// Whether the network contains the address. An IPv4-mapped IPv6 address counts as IPv4.
     pub fn contains(&self, address: IpAddr) -> bool {
-        match (self.address, address.to_canonical()) {
-            (IpAddr::V4(net), IpAddr::V4(ip)) => {
-                let shift = 32 - u32::from(self.bits);
-                u32::from(net).checked_shr(shift) == u32::from(ip).checked_shr(shift)
-            }
-            (IpAddr::V6(net), IpAddr::V6(ip)) => {
-                let shift = 128 - u32::from(self.bits);
-                u128::from(net).checked_shr(shift) == u128::from(ip).checked_shr(shift)
-            }
-            _ => false,
-        }
+        self.0.contains(&address.to_canonical())
     }
 }
 
@@ -153,6 +141,7 @@ impl FromStr for Cidr {
     fn from_str(text: &str) -> Result<Self, String> {
         let expected =
             || "expected a network such as \"10.0.0.0/8\" or \"fd00::/8\", or one address".to_owned();
+        // `IpNet`'s parser rejects a bare address, and its error does not say what is wrong.
         let (address, bits) = match text.split_once('/') {
             Some((address, bits)) => (address, Some(bits)),
             None => (text, None),
@@ -160,16 +149,15 @@ impl FromStr for Cidr {
         let address: IpAddr = address.parse().map_err(|_| expected())?;
         let most = if address.is_ipv4() { 32 } else { 128 };
         let bits = bits.map_or(Ok(most), str::parse).map_err(|_| expected())?;
-        if bits > most {
-            return Err(format!("the number after the slash is at most {most} here"));
-        }
-        Ok(Self { address, bits })
+        IpNet::new(address, bits)
+            .map(Self)
+            .map_err(|_| format!("the number after the slash is at most {most} here"))
     }
 }
 
 impl fmt::Display for Cidr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.address, self.bits)
+        write!(f, "{}", self.0)
     }
 }
 
@@ -296,6 +284,7 @@ mod tests {
         for (net, address, inside) in [
             ("10.0.0.0/8", "10.255.0.1", true),
             ("10.0.0.0/8", "11.0.0.1", false),
+            ("10.1.2.3/8", "10.0.0.1", true),
             ("10.0.0.0/8", "::ffff:10.0.0.1", true),
             ("192.168.1.7", "192.168.1.7", true),
             ("192.168.1.7", "192.168.1.8", false),

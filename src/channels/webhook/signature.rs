@@ -1,7 +1,6 @@
 //! PagerDuty's signature of a webhook, which proves that the body is ours and unchanged.
 
-use std::fmt::Write;
-
+use data_encoding::HEXLOWER;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
@@ -11,10 +10,7 @@ pub(super) const HEADER: &str = "x-pagerduty-signature";
 pub(super) fn sign(secret: &str, body: &[u8]) -> String {
     let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of every length");
     mac.update(body);
-    mac.finalize().into_bytes().iter().fold(String::from("v1="), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("writing to a String cannot fail");
-        text
-    })
+    format!("v1={}", HEXLOWER.encode(&mac.finalize().into_bytes()))
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use data_encoding::HEXLOWER;
 use http::Method;
 use pd_client::contexts::{self, Context, TokenSource};
 use pd_client::{Client, Request, Secret, Target, Timeouts};
@@ -134,11 +135,7 @@ async fn wait_for_token(
     link: Option<String>,
     may_open: bool,
 ) -> anyhow::Result<(String, String)> {
-    let secret = [session.ids().key(), session.ids().key()]
-        .concat()
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect();
+    let secret = HEXLOWER.encode(&[session.ids().key(), session.ids().key()].concat());
     let label = format!("a terminal on {}", rustix::system::uname().nodename().to_string_lossy());
     let request =
         Request::command(Method::POST, "/login/token", json!(One(TerminalRequest { secret, link, label })));

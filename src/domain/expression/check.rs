@@ -102,24 +102,10 @@ fn nearest(name: &str) -> Option<&'static str> {
     FIELD_NAMES
         .iter()
         .copied()
-        .map(|known| (distance(name, known), known))
+        .map(|known| (strsim::levenshtein(name, known), known))
         .filter(|(d, _)| *d <= 2)
         .min()
         .map(|f| f.1)
-}
-
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in (1..).zip(a.chars()) {
-        let mut diagonal = row[0];
-        row[0] = i;
-        for (j, y) in b.iter().enumerate() {
-            let cost = if x == *y { diagonal } else { 1 + diagonal.min(row[j]).min(row[j + 1]) };
-            diagonal = std::mem::replace(&mut row[j + 1], cost);
-        }
-    }
-    row[b.len()]
 }
 
 /// Checks the words of an expression, from `start` to the end of the text.

@@ -2,8 +2,8 @@
 //! alarm is never rejected over a detail.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
+use data_encoding::HEXLOWER;
 use pd_base::encoding::{self, truncate_middle};
 use pd_base::time::Timestamp;
 use pd_domain::privacy::placeholder_id;
@@ -473,9 +473,7 @@ pub(super) fn shortened(key: String) -> String {
     }
     let mut short: String = key.chars().take(DEDUP_KEY_CHARS_MAX - 33).collect();
     short.push('…');
-    for byte in Sha256::digest(key.as_bytes()).iter().take(16) {
-        let _ = write!(short, "{byte:02x}");
-    }
+    HEXLOWER.encode_append(&Sha256::digest(key.as_bytes())[..16], &mut short);
     short
 }
 

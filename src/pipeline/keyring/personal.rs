@@ -2,7 +2,9 @@
 //!
 //! Like tokens for answers, they have only small letters and digits.
 
-use data_encoding::BASE32_NOPAD;
+use std::sync::LazyLock;
+
+use data_encoding::{BASE32_NOPAD, Encoding, Specification};
 use pd_domain::cover::CoverRequest;
 use pd_domain::id::UserId;
 use pd_domain::incidents::state::State;
@@ -14,7 +16,13 @@ const MAC_BYTES: usize = 16;
 const COVER: &[u8] = b"cover";
 const SIGN_IN: &[u8] = b"sign in";
 /// Crockford's base32, which has no letters that look alike.
-const LETTERS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+static CROCKFORD: LazyLock<Encoding> = LazyLock::new(|| {
+    let mut specification = Specification::new();
+    specification.symbols.push_str("0123456789ABCDEFGHJKMNPQRSTVWXYZ");
+    specification.translate.from.push_str("OIL");
+    specification.translate.to.push_str("011");
+    specification.encoding().expect("the alphabet has 32 distinct symbols")
+});
 
 /// Eight letters and digits that people type: `K7QM-2XPA`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -23,16 +31,10 @@ pub struct ShortCode(u64);
 impl ShortCode {
     /// In any case, with any spaces and dashes, and with letters for the digits that they look like.
     pub fn parse(typed: &str) -> Option<Self> {
-        let digits = typed.chars().filter(|c| c.is_alphanumeric()).map(|c| {
-            let letter = match c.to_ascii_uppercase() {
-                'O' => '0',
-                'I' | 'L' => '1',
-                other => other,
-            };
-            LETTERS.iter().position(|known| char::from(*known) == letter)
-        });
-        let digits = digits.take(9).collect::<Option<Vec<_>>>().filter(|digits| digits.len() == 8)?;
-        Some(Self(digits.into_iter().fold(0, |number, digit| (number << 5) | digit as u64)))
+        let symbols: String = typed.chars().filter(|c| c.is_alphanumeric()).take(9).collect();
+        let bytes = CROCKFORD.decode(symbols.to_ascii_uppercase().as_bytes()).ok()?;
+        let [a, b, c, d, e] = bytes[..] else { return None };
+        Some(Self(u64::from_be_bytes([0, 0, 0, a, b, c, d, e])))
     }
 
     pub fn number(self) -> u64 {
@@ -46,8 +48,7 @@ impl ShortCode {
 
 impl std::fmt::Display for ShortCode {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let letters: String =
-            (0..8).rev().map(|place| char::from(LETTERS[(self.0 >> (5 * place)) as usize % 32])).collect();
+        let letters = CROCKFORD.encode(&self.0.to_be_bytes()[3..]);
         write!(f, "{}-{}", &letters[..4], &letters[4..])
     }
 }

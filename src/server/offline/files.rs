@@ -5,6 +5,7 @@ use std::io::{Read as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
+use data_encoding::HEXLOWER;
 use pd_base::disk;
 use sha2::{Digest as _, Sha256};
 
@@ -64,8 +65,7 @@ pub(super) fn digest(path: &Path) -> Result<(u64, String), Error> {
         digest.update(&buffer[..read]);
         bytes += read as u64;
     }
-    let hex = digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
-    Ok((bytes, hex))
+    Ok((bytes, HEXLOWER.encode(&digest.finalize())))
 }
 
 /// Renames a file if it exists; returns whether it did.

@@ -1,8 +1,8 @@
 //! Grouping: which open incident of its service an alert joins.
 
-use std::fmt::Write as _;
 use std::sync::Arc;
 
+use data_encoding::HEXLOWER;
 use pd_base::time::Timestamp;
 use sha2::{Digest as _, Sha256};
 
@@ -47,11 +47,7 @@ fn hash_field(hash: &mut Sha256, name: &str, value: &str) {
 }
 
 fn hex_key(kind: &str, hash: Sha256) -> Arc<str> {
-    let mut text = format!("{kind}:");
-    for byte in &hash.finalize()[..16] {
-        let _ = write!(text, "{byte:02x}");
-    }
-    text.into()
+    format!("{kind}:{}", HEXLOWER.encode(&hash.finalize()[..16])).into()
 }
 
 /// The open incident that an alert with these keys joins at `at`.
