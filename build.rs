@@ -13,7 +13,9 @@ const OPTIONS: [&str; 3] = ["-Wl,--icf=all", "-Wl,-O2", "-Wl,-z,pack-relative-re
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
     let is_native = env::var_os("HOST") == env::var_os("TARGET");
-    if is_native && env::var("PROFILE").is_ok_and(|profile| profile == "release") {
+    // These are ELF linker options. Apple's linker rejects or ignores them.
+    let is_linux = env::var("CARGO_CFG_TARGET_OS").is_ok_and(|os| os == "linux");
+    if is_native && is_linux && env::var("PROFILE").is_ok_and(|profile| profile == "release") {
         for option in OPTIONS.into_iter().filter(|option| is_portable(option) && works(option) == Some(true))
         {
             println!("cargo::rustc-link-arg-bins={option}");

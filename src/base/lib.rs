@@ -17,6 +17,7 @@ pub mod latency_window;
 pub mod lockfile;
 pub mod mutants;
 pub mod mutex;
+pub mod platform;
 pub mod recent;
 pub mod time;
 pub mod zone;

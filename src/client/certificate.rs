@@ -4,6 +4,7 @@ use std::error::Error;
 use std::io;
 use std::net::IpAddr;
 
+use pd_base::platform::TRUST_CERTIFICATE_HINT;
 use pd_base::time::Timestamp;
 use rustls::CertificateError;
 
@@ -29,7 +30,7 @@ fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> 
 fn explain(wrong: &CertificateError, host: &str) -> CertificateProblem {
     let kind = if host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok() { "IP" } else { "DNS" };
     let named = format!("`-addext subjectAltName={kind}:{}`", host.trim_matches(['[', ']']));
-    let trust = "set SSL_CERT_FILE here to a file that contains it";
+    let trust = TRUST_CERTIFICATE_HINT;
     let day = |seconds: u64| {
         let millis = i64::try_from(seconds).unwrap_or(i64::MAX).saturating_mul(1000);
         Timestamp::from_millis(millis).to_iso()
@@ -103,8 +104,8 @@ mod tests {
             let found = found.map(|it| (it.reason.contains(reason), it.remedy.contains(cure)));
             assert_eq!(found, Some((true, true)), "{error}");
         };
-        check(CertificateError::UnknownIssuer, "self-signed", "SSL_CERT_FILE");
-        check(CertificateError::BadSignature, "self-signed", "SSL_CERT_FILE");
+        check(CertificateError::UnknownIssuer, "self-signed", TRUST_CERTIFICATE_HINT);
+        check(CertificateError::BadSignature, "self-signed", TRUST_CERTIFICATE_HINT);
         for (presented, said) in [
             (vec!["DnsName(\"b.example\")".to_owned()], "is for b.example, not for a.example"),
             (Vec::new(), "no name at all"),

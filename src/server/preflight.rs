@@ -4,15 +4,14 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 
 use pd_api::sign_in::oidc;
 use pd_base::clock::{SharedClock, SystemClock};
+use pd_base::platform;
 use pd_channels::twilio::incoming::Calls;
 use pd_channels::{Proxy, Transports};
 use rustix::fs::Access;
-use rustix::process::{Gid, Uid};
 
 use crate::config::Config;
 use crate::listen::tls;
@@ -91,13 +90,5 @@ fn become_owner(data: &Path) -> io::Result<()> {
     else {
         return Ok(());
     };
-    // Such as `ssl-cert`. Only the system's own lookup knows all of a user's groups.
-    let listed =
-        Command::new("id").args(["-G", &found.uid().to_string()]).output().map(|output| output.stdout);
-    let listed = String::from_utf8_lossy(&listed.unwrap_or_default()).into_owned();
-    let groups: Vec<Gid> =
-        listed.split_whitespace().filter_map(|id| id.parse().ok().map(Gid::from_raw)).collect();
-    rustix::thread::set_thread_groups(&groups)?;
-    rustix::thread::set_thread_gid(Gid::from_raw(found.gid()))?;
-    Ok(rustix::thread::set_thread_uid(Uid::from_raw(found.uid()))?)
+    platform::set_thread_user(found.uid(), found.gid())
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use pd_base::clock::{Clock, SharedClock, within};
 use pd_base::encoding;
+use pd_base::platform;
 use tokio::process::{Child, Command};
 
 use super::message::Message;
@@ -82,9 +83,7 @@ const OPENS: Duration = Duration::from_secs(3);
 
 /// Opens an address in `$BROWSER`, or in the desktop's browser.
 pub(super) async fn open_browser(url: String, clock: SharedClock) -> Message {
-    let desktop = cfg!(target_os = "macos") || ["DISPLAY", "WAYLAND_DISPLAY"].into_iter().any(is_set);
-    let usual = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
-    let browser = variable("BROWSER").or_else(|| desktop.then(|| usual.to_owned()));
+    let browser = platform::browser_command();
     match browse_by(browser.as_deref(), &url, &*clock, OPENS).await {
         Ok(()) => Message::Notice { text: format!("opened in the browser: {url}"), bad: false },
         Err(why) => Message::Notice { text: format!("{why}: {url}"), bad: true },
@@ -114,10 +113,6 @@ async fn browse_by(
         Some(Ok(status)) => Err(format!("{name} did not open it ({status})")),
         Some(Err(error)) => Err(format!("{name}: {error}")),
     }
-}
-
-fn is_set(name: &str) -> bool {
-    variable(name).is_some()
 }
 
 fn variable(name: &str) -> Option<String> {

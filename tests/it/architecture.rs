@@ -43,6 +43,22 @@ const IMPURE: &[(&str, &str)] = &[
     ("std::thread", "rules are synchronous"),
 ];
 
+/// The only product module that may contain [`PLATFORM_SPECIFIC`] code.
+const PLATFORM_MODULE: &str = "src/base/platform.rs";
+
+const PLATFORM_SPECIFIC: &[&str] = &[
+    "target_os",
+    "target_family",
+    "target_vendor",
+    "os::linux",
+    "os::macos",
+    "rustix::thread",
+    "\"/proc",
+    "\"/sys",
+    "\"systemctl\"",
+    "xdg-open",
+];
+
 /// A longer file must be split by topic, or be listed in [`LONG`] with a reason.
 const LINES_MAX: usize = 500;
 
@@ -67,6 +83,11 @@ fn imports_keep_to_the_borders() {
 #[test]
 fn the_rules_are_pure() {
     none(sources("src/domain").iter().flat_map(impure).collect());
+}
+
+#[test]
+fn platform_specific_code_is_in_one_module() {
+    none(sources("src").iter().flat_map(platform_specific).collect());
 }
 
 #[test]
@@ -122,6 +143,11 @@ fn each_rule_catches_its_breach() {
     for (word, _) in IMPURE {
         caught("src/domain/x.rs", &format!("//! Rules.\nfn f() {{ let _ = {word}; }}\n"), word);
     }
+    for text in ["#[cfg(target_os = \"linux\")]", "read(\"/proc/self/stat\")"] {
+        assert_eq!(platform_specific(&source("src/x.rs", text)).len(), 1, "{text}");
+        none(platform_specific(&source(PLATFORM_MODULE, text)));
+    }
+    none(platform_specific(&source("src/x.rs", "get(\"/processes\")")));
     for word in LOCAL {
         let source = source("src/x.rs", &format!("//! Asks.\nlet at = {word};\n"));
         assert_eq!(local(&source).len(), 1, "{word}");
@@ -242,6 +268,15 @@ fn impure(source: &Source) -> Vec<String> {
     let code = code(&source.text);
     let found = IMPURE.iter().filter(|(word, _)| has_word(&code, word));
     found.map(|(word, why)| format!("{}: `{word}` in the domain: {why}", source.path)).collect()
+}
+
+fn platform_specific(source: &Source) -> Vec<String> {
+    if source.path == PLATFORM_MODULE {
+        return Vec::new();
+    }
+    let code = code(&source.text);
+    let found = PLATFORM_SPECIFIC.iter().filter(|word| has_word(&code, word));
+    found.map(|word| format!("{}: `{word}` belongs in {PLATFORM_MODULE}", source.path)).collect()
 }
 
 /// Whether the text has this word, and not only as the beginning of a longer one: `.await`, not `.awaiting`.

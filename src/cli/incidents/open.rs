@@ -4,6 +4,7 @@ use std::process::{Command, Stdio};
 
 use http::Method;
 use pd_base::kind::Kind;
+use pd_base::platform;
 use pd_client::{Client, Request};
 use pd_wire::rest::incident::Incident;
 use pd_wire::rest::sign_in::SignInCode;
@@ -14,7 +15,7 @@ use super::view;
 use crate::error::{CliError, Exit};
 use crate::lookup;
 use crate::output::escape;
-use crate::session::{Session, env, incident_names};
+use crate::session::{Session, incident_names};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -57,7 +58,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
     for incident in &found {
         let url = page_url(incident)?;
-        let in_app = match found.len() == 1 && !args.print && browser().is_some() {
+        let in_app = match found.len() == 1 && !args.print && platform::browser_command().is_some() {
             // PagerDuty, earlier releases and limited tokens have only the page.
             true => sign_in_link(&client, &format!("/app/incidents/{}", incident.incident_number)).await.ok(),
             false => None,
@@ -103,17 +104,9 @@ fn page_url(incident: &Incident) -> anyhow::Result<&str> {
     Err(CliError::usage(message, "`pd show` shows it here").into())
 }
 
-/// The program that opens URLs, with its options.
-fn browser() -> Option<String> {
-    let on_desktop =
-        cfg!(target_os = "macos") || env("DISPLAY").is_some() || env("WAYLAND_DISPLAY").is_some();
-    let usual = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
-    env("BROWSER").or_else(|| on_desktop.then(|| usual.to_owned()))
-}
-
 /// Opens the URL. `false`: there is no browser, or it failed.
 pub(crate) fn open_browser(url: &str) -> bool {
-    let Some(program) = browser() else { return false };
+    let Some(program) = platform::browser_command() else { return false };
     // Without a shell, which would interpret characters of the URL.
     let mut parts = program.split_whitespace();
     let Some(program) = parts.next() else { return false };

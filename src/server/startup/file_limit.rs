@@ -1,6 +1,6 @@
 //! Raises the limit of open files, and reserves some for stores and pages.
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use pd_base::platform;
 
 use crate::config::DEFAULT_CONNECTIONS;
 
@@ -17,7 +17,7 @@ const PLENTY: u64 = 4096;
 
 /// Raises the limit of open files as far as possible; returns how many connections fit.
 pub(crate) fn connections_max(wanted: u64) -> u64 {
-    let files = raise_limit();
+    let files = platform::raise_open_file_limit();
     let fit = connections(wanted, files);
     if let Some(files) = files.filter(|_| fit < wanted) {
         let message = format!(
@@ -28,18 +28,6 @@ pub(crate) fn connections_max(wanted: u64) -> u64 {
         if expected { tracing::debug!("{message}") } else { tracing::warn!("{message}") }
     }
     fit
-}
-
-/// `None`: there is no limit.
-fn raise_limit() -> Option<u64> {
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    match setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        Ok(()) => maximum,
-        Err(error) => {
-            tracing::debug!(%error, "cannot raise the limit of open files");
-            current
-        }
-    }
 }
 
 /// As many connections as are configured, if that leaves enough files for the rest.

@@ -3,11 +3,11 @@
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use http::Method;
 use pd_base::ids::SystemIds;
 use pd_base::kind::Kind;
+use pd_base::platform::systemctl;
 use pd_client::contexts::{Context, TokenSource};
 use pd_client::{Client, Request, Secret, Typed};
 use pd_server::config::Config;
@@ -127,8 +127,4 @@ pub(super) fn is_service(file: &Path) -> bool {
 /// Returns whether the server is ready again.
 pub(super) fn restart_service() -> bool {
     systemctl(&["restart", UNIT])
-}
-
-fn systemctl(arguments: &[&str]) -> bool {
-    Command::new("systemctl").args(arguments).output().is_ok_and(|output| output.status.success())
 }
