@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use axum::Router;
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
@@ -135,33 +135,29 @@ pub struct StateAt {
 }
 
 /// Reads complete events.
-#[async_trait]
 pub trait EventSource: Send + Sync + 'static {
     /// The event at this address, from the door's journal or from the archive; `None` if it has expired.
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, journal::Error>;
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>>;
 }
 
-#[async_trait]
 pub trait Commands: Send + Sync + 'static {
     /// Stores the command durably, and returns its result once the replica in [`Deps::incidents`] includes it, so that
     /// the caller reads its own write. An idempotency key that this actor's token has used before returns the earlier
     /// result.
-    async fn submit(
+    fn submit(
         &self,
         actor: Actor,
         idempotency_key: Option<Arc<str>>,
         ask: Operation,
-    ) -> Result<CommandResult, SubmitError>;
+    ) -> BoxFuture<'_, Result<CommandResult, SubmitError>>;
 }
 
-#[async_trait]
 pub trait ActivityRecorder: Send + Sync + 'static {
     /// Returns once the state has this process's activity so far, or when that takes long.
-    async fn catch_up(&self);
+    fn catch_up(&self) -> BoxFuture<'_, ()>;
 }
 
 /// The endpoints for senders.
-#[async_trait]
 pub trait Senders: Send + Sync + 'static {
     /// What came to this process after the arrival with this id.
     fn arrivals(&self, after: u64) -> Vec<Arrival>;
@@ -170,16 +166,15 @@ pub trait Senders: Send + Sync + 'static {
     fn arrivals_since(&self, since: Timestamp, service: Option<&str>) -> Vec<Arrival>;
 
     /// Returns once the mail's events are durable.
-    async fn accept_mail(
-        &self,
-        raw: &[u8],
+    fn accept_mail<'a>(
+        &'a self,
+        raw: &'a [u8],
         from: Option<String>,
-        to: &[String],
-        replies: &dyn Replies,
-    ) -> Result<(), RejectReason>;
+        to: &'a [String],
+        replies: &'a dyn Replies,
+    ) -> BoxFuture<'a, Result<(), RejectReason>>;
 }
 
-#[async_trait]
 impl Senders for Inbound {
     fn arrivals(&self, after: u64) -> Vec<Arrival> {
         self.intake().arrivals(after)
@@ -189,53 +184,50 @@ impl Senders for Inbound {
         self.intake().arrivals_since(since, service)
     }
 
-    async fn accept_mail(
-        &self,
-        raw: &[u8],
+    fn accept_mail<'a>(
+        &'a self,
+        raw: &'a [u8],
         from: Option<String>,
-        to: &[String],
-        replies: &dyn Replies,
-    ) -> Result<(), RejectReason> {
-        Inbound::accept_mail(self, raw, from, to, replies).await
+        to: &'a [String],
+        replies: &'a dyn Replies,
+    ) -> BoxFuture<'a, Result<(), RejectReason>> {
+        Box::pin(Inbound::accept_mail(self, raw, from, to, replies))
     }
 }
 
 /// Failures that this process injects into itself.
-#[async_trait]
 pub trait Drills: Send + Sync + 'static {
     /// All recorded drills, oldest first.
     fn all(&self) -> Vec<Drill>;
 
     /// The kinds of drills, and why some cannot be started.
-    async fn kinds(&self) -> Result<Vec<DrillKind>, DrillRequestError>;
+    fn kinds(&self) -> BoxFuture<'_, Result<Vec<DrillKind>, DrillRequestError>>;
 
     /// Returns once the drill is recorded.
-    async fn start(&self, new: NewDrill) -> Result<Drill, DrillRequestError>;
+    fn start(&self, new: NewDrill) -> BoxFuture<'_, Result<Drill, DrillRequestError>>;
 
     /// Ends the injected failure.
-    async fn stop(&self, id: String) -> Result<Drill, DrillRequestError>;
+    fn stop(&self, id: String) -> BoxFuture<'_, Result<Drill, DrillRequestError>>;
 }
 
-#[async_trait]
 pub trait MailRelays: Send + Sync + 'static {
     /// Their last known status.
     fn statuses(&self) -> Vec<MailRelay>;
 
     /// Connects to each relay without sending mail.
-    async fn test(&self) -> Vec<MailRelay>;
+    fn test(&self) -> BoxFuture<'_, Vec<MailRelay>>;
 }
 
 /// Writes messages without sending them.
-#[async_trait]
 pub trait MessagePreviews: Send + Sync + 'static {
     /// What a user would be sent about an incident; `None`: the user does not exist.
-    async fn preview(
-        &self,
-        state: &State,
+    fn preview<'a>(
+        &'a self,
+        state: &'a State,
         user: UserId,
-        incident: &Arc<Incident>,
+        incident: &'a Arc<Incident>,
         channel: Channel,
-    ) -> Option<MessagePreview>;
+    ) -> BoxFuture<'a, Option<MessagePreview>>;
 }
 
 /// Why a request for a drill failed.

@@ -5,12 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 
 use crate::time::Timestamp;
 
 /// A clock. `now` may jump; `monotonic` never goes back.
-#[async_trait]
 pub trait Clock: Debug + Send + Sync + 'static {
     /// The wall clock, UTC.
     fn now(&self) -> Timestamp;
@@ -19,7 +18,7 @@ pub trait Clock: Debug + Send + Sync + 'static {
     fn monotonic(&self) -> Duration;
 
     /// Returns after `duration` of monotonic time.
-    async fn sleep(&self, duration: Duration);
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()>;
 }
 
 pub type SharedClock = Arc<dyn Clock>;
@@ -62,7 +61,6 @@ impl Default for SystemClock {
     }
 }
 
-#[async_trait]
 impl Clock for SystemClock {
     #[expect(clippy::disallowed_methods, reason = "this is the seam")]
     fn now(&self) -> Timestamp {
@@ -73,8 +71,10 @@ impl Clock for SystemClock {
         self.started.elapsed()
     }
 
-    async fn sleep(&self, duration: Duration) {
-        tokio::time::sleep(duration).await;
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            tokio::time::sleep(duration).await;
+        })
     }
 }
 
@@ -93,7 +93,6 @@ impl VirtualClock {
     }
 }
 
-#[async_trait]
 impl Clock for VirtualClock {
     fn now(&self) -> Timestamp {
         self.start.plus(self.origin.elapsed())
@@ -103,8 +102,10 @@ impl Clock for VirtualClock {
         self.origin.elapsed()
     }
 
-    async fn sleep(&self, duration: Duration) {
-        tokio::time::sleep(duration).await;
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            tokio::time::sleep(duration).await;
+        })
     }
 }
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use http::HeaderMap;
 use pd_base::time::Timestamp;
 use pd_domain::answer::Choice;
@@ -109,17 +109,16 @@ pub trait Callbacks: Send + Sync + 'static {
 }
 
 /// A provider that can be asked for answers, so that `pd` needs no public address.
-#[async_trait]
 pub trait Polled: Send + Sync + 'static {
     /// Under which its owner and its position are stored. `None`: every process asks, and the provider chooses one of them
     /// for each answer.
     fn name(&self) -> Option<&'static str>;
 
     /// Waits for the next answers, at most a minute. It pauses by itself after an error. It may return answers again.
-    async fn next(&self, awaited: &Awaited<'_>) -> Poll;
+    fn next<'a>(&'a self, awaited: &'a Awaited<'_>) -> BoxFuture<'a, Poll>;
 
     /// Tells whoever answered how things stand now. Not repeated if it fails.
-    async fn respond(&self, to: &Received, said: &str);
+    fn respond<'a>(&'a self, to: &'a Received, said: &'a str) -> BoxFuture<'a, ()>;
 
     /// Why this process could not ask lately.
     fn problem(&self) -> Option<PollProblem> {
@@ -201,7 +200,6 @@ pub enum Silence {
 }
 
 /// A provider whose messages ring until somebody confirms or cancels them.
-#[async_trait]
 pub trait Rings: Send + Sync {
     fn channel(&self) -> Channel;
 
@@ -212,5 +210,5 @@ pub trait Rings: Send + Sync {
     fn watch(&self, ringing: Vec<RingingMessage>);
 
     /// Returns whether the provider has confirmed it. It can be repeated.
-    async fn silence(&self, what: &Silence) -> bool;
+    fn silence<'a>(&'a self, what: &'a Silence) -> BoxFuture<'a, bool>;
 }

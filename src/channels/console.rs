@@ -10,7 +10,7 @@ use std::sync::mpsc::{self, Receiver, SyncSender, TrySendError};
 use std::time::Duration;
 
 use anstyle::{AnsiColor, Effects, Style};
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, within};
 use pd_domain::channel::Channel;
 use pd_domain::user::{CONSOLE_ADDRESS, Urgency};
@@ -72,35 +72,38 @@ impl Console {
     }
 }
 
-#[async_trait]
 impl Transport for Console {
     fn timeout(&self) -> Duration {
         TIMEOUT
     }
 
-    async fn send(&self, message: &Message) -> Outcome {
-        let Some(jobs) = &self.jobs else {
-            return Outcome::Permanent { reason: "no terminal".into() };
-        };
-        let (done, printed) = oneshot::channel();
-        match jobs.try_send((page(message, self.colour), done)) {
-            Ok(()) => {}
-            Err(TrySendError::Full(_)) => {
-                let reason = format!("{WAITING_MAX} pages are waiting for the terminal already");
-                return Outcome::Retry { after: None, reason, todo: None };
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let Some(jobs) = &self.jobs else {
+                return Outcome::Permanent { reason: "no terminal".into() };
+            };
+            let (done, printed) = oneshot::channel();
+            match jobs.try_send((page(message, self.colour), done)) {
+                Ok(()) => {}
+                Err(TrySendError::Full(_)) => {
+                    let reason = format!("{WAITING_MAX} pages are waiting for the terminal already");
+                    return Outcome::Retry { after: None, reason, todo: None };
+                }
+                Err(TrySendError::Disconnected(_)) => {
+                    return Outcome::Permanent { reason: "the terminal was closed".into() };
+                }
             }
-            Err(TrySendError::Disconnected(_)) => {
-                return Outcome::Permanent { reason: "the terminal was closed".into() };
+            match within(self.clock.as_ref(), TIMEOUT, printed).await {
+                Some(Ok(Ok(()))) => Outcome::Sent { receipt: "printed".into() },
+                Some(Ok(Err(error))) => {
+                    Outcome::Unknown { reason: format!("the terminal failed while printing: {error}") }
+                }
+                Some(Err(_)) => Outcome::Unknown { reason: "the terminal was closed while printing".into() },
+                None => {
+                    Outcome::Unknown { reason: "the terminal is paused and did not print in time".into() }
+                }
             }
-        }
-        match within(self.clock.as_ref(), TIMEOUT, printed).await {
-            Some(Ok(Ok(()))) => Outcome::Sent { receipt: "printed".into() },
-            Some(Ok(Err(error))) => {
-                Outcome::Unknown { reason: format!("the terminal failed while printing: {error}") }
-            }
-            Some(Err(_)) => Outcome::Unknown { reason: "the terminal was closed while printing".into() },
-            None => Outcome::Unknown { reason: "the terminal is paused and did not print in time".into() },
-        }
+        })
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_domain::channel::Channel;
 use pd_domain::event::{EventAction, Severity, ellipsis};
@@ -30,13 +30,17 @@ pub struct Destination {
 }
 
 /// Takes events to their receivers.
-#[async_trait]
 pub trait Client: Send + Sync {
     /// Maximum time of `send`.
     fn timeout(&self) -> Duration;
 
     /// `trigger` is the alert's event as it was received, or empty. `None`: there is nothing to send.
-    async fn send(&self, destination: &Destination, event: &QueuedEvent, trigger: &str) -> Option<Outcome>;
+    fn send<'a>(
+        &'a self,
+        destination: &'a Destination,
+        event: &'a QueuedEvent,
+        trigger: &'a str,
+    ) -> BoxFuture<'a, Option<Outcome>>;
 }
 
 #[derive(Debug)]
@@ -60,41 +64,47 @@ impl Forwarder {
     }
 }
 
-#[async_trait]
 impl Client for Forwarder {
     fn timeout(&self) -> Duration {
         self.receivers.timeout()
     }
 
-    async fn send(&self, destination: &Destination, event: &QueuedEvent, trigger: &str) -> Option<Outcome> {
-        let Destination { to, url, key } = destination;
-        let Ok(mut url) = Url::parse(url) else { return Some(permanent("the URL is invalid")) };
-        let original: Value = serde_json::from_str(trigger).unwrap_or_default();
-        if trigger.contains(&self.mark) || came_from(&original, *to, &url) {
-            return None;
-        }
-        let mut body = self.events_v2(event, &original);
-        let mut authorization = key.as_ref().map(|key| format!("Bearer {key}"));
-        match to {
-            Receiver::Url => {}
-            Receiver::Pagerduty => {
-                end_with(&mut url, "/v2/enqueue");
-                (body["routing_key"], authorization) = (json!(key), None);
+    fn send<'a>(
+        &'a self,
+        destination: &'a Destination,
+        event: &'a QueuedEvent,
+        trigger: &'a str,
+    ) -> BoxFuture<'a, Option<Outcome>> {
+        Box::pin(async move {
+            let Destination { to, url, key } = destination;
+            let Ok(mut url) = Url::parse(url) else { return Some(permanent("the URL is invalid")) };
+            let original: Value = serde_json::from_str(trigger).unwrap_or_default();
+            if trigger.contains(&self.mark) || came_from(&original, *to, &url) {
+                return None;
             }
-            Receiver::Opsgenie => {
-                body = opsgenie(&mut url, event, &body["payload"])?;
-                authorization = key.as_ref().map(|key| format!("GenieKey {key}"));
+            let mut body = self.events_v2(event, &original);
+            let mut authorization = key.as_ref().map(|key| format!("Bearer {key}"));
+            match to {
+                Receiver::Url => {}
+                Receiver::Pagerduty => {
+                    end_with(&mut url, "/v2/enqueue");
+                    (body["routing_key"], authorization) = (json!(key), None);
+                }
+                Receiver::Opsgenie => {
+                    body = opsgenie(&mut url, event, &body["payload"])?;
+                    authorization = key.as_ref().map(|key| format!("GenieKey {key}"));
+                }
+                Receiver::Alertmanager => {
+                    end_with(&mut url, "/api/v2/alerts");
+                    body = alertmanager(event, &body["payload"])?;
+                }
             }
-            Receiver::Alertmanager => {
-                end_with(&mut url, "/api/v2/alerts");
-                body = alertmanager(event, &body["payload"])?;
-            }
-        }
-        let authorize = |request: reqwest::RequestBuilder| match authorization {
-            Some(value) => request.header(http::header::AUTHORIZATION, value),
-            None => request,
-        };
-        Some(self.receivers.post(url.as_str(), body.to_string().into_bytes(), authorize).await)
+            let authorize = |request: reqwest::RequestBuilder| match authorization {
+                Some(value) => request.header(http::header::AUTHORIZATION, value),
+                None => request,
+            };
+            Some(self.receivers.post(url.as_str(), body.to_string().into_bytes(), authorize).await)
+        })
     }
 }
 

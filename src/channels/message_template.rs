@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::config::{Section, path};
 use pd_base::encoding;
 use pd_domain::channel::Channel;
@@ -98,10 +98,9 @@ pub(crate) struct Templated {
     pub(crate) transport: Arc<dyn Transport>,
 }
 
-#[async_trait]
 impl Transport for Templated {
-    async fn send(&self, message: &Message) -> Outcome {
-        self.transport.send(&self.template.apply(message)).await
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move { self.transport.send(&self.template.apply(message)).await })
     }
 
     fn timeout(&self) -> Duration {
@@ -112,8 +111,8 @@ impl Transport for Templated {
         self.transport.senders()
     }
 
-    async fn update(&self, receipt: &str, message: &Message) -> Updated {
-        self.transport.update(receipt, &self.template.apply(message)).await
+    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, Updated> {
+        Box::pin(async move { self.transport.update(receipt, &self.template.apply(message)).await })
     }
 }
 

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::address::{self, AddressError};
 use pd_base::clock::SharedClock;
 use pd_base::config::{Section, path, url};
@@ -150,29 +150,30 @@ impl Ntfy {
     }
 }
 
-#[async_trait]
 impl Transport for Ntfy {
     fn timeout(&self) -> Duration {
         self.receivers.timeout()
     }
 
-    async fn send(&self, message: &Message) -> Outcome {
-        let Some((server, topic)) = self.target(&message.to.address) else {
-            return permanent(
-                "the topic has no server: set `server` in [deliver.ntfy], or give the topic's URL",
-            );
-        };
-        // The configured token is for its own server only.
-        let token = self.token.as_ref().filter(|_| self.server.as_ref() == Some(&server));
-        let token = message.to.secret.as_ref().or(token);
-        let body = serde_json::to_vec(&Publication::new(topic, message)).expect("texts and numbers");
-        // The client would add the URL's user and password as a second header.
-        let server = if token.is_some() { without_login(server) } else { server };
-        let complete = |request| match token {
-            Some(token) => authorize(request, token),
-            None => request,
-        };
-        self.receivers.post_explained(server.as_str(), body, complete, explain).await
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let Some((server, topic)) = self.target(&message.to.address) else {
+                return permanent(
+                    "the topic has no server: set `server` in [deliver.ntfy], or give the topic's URL",
+                );
+            };
+            // The configured token is for its own server only.
+            let token = self.token.as_ref().filter(|_| self.server.as_ref() == Some(&server));
+            let token = message.to.secret.as_ref().or(token);
+            let body = serde_json::to_vec(&Publication::new(topic, message)).expect("texts and numbers");
+            // The client would add the URL's user and password as a second header.
+            let server = if token.is_some() { without_login(server) } else { server };
+            let complete = |request| match token {
+                Some(token) => authorize(request, token),
+                None => request,
+            };
+            self.receivers.post_explained(server.as_str(), body, complete, explain).await
+        })
     }
 }
 

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, within};
 use pd_base::mutex::Mutex;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport, Updated};
@@ -105,42 +105,43 @@ impl Providers {
     }
 }
 
-#[async_trait]
 impl Transport for Providers {
-    async fn send(&self, message: &Message) -> Outcome {
-        let began = self.clock.monotonic();
-        let (mut reasons, mut wait) = (Vec::new(), None::<Duration>);
-        let order = self.order(&message.to.address);
-        let shown = |reason: &str| text::reason(reason, &message.to.address);
-        for (tried, n) in order.iter().copied().enumerate() {
-            let provider = &self.list[n];
-            let left = self.timeout().saturating_sub(self.clock.monotonic().saturating_sub(began));
-            let share = left / u32::try_from(order.len() - tried).unwrap_or(u32::MAX);
-            let outcome = within(&*self.clock, share, provider.transport.send(message)).await;
-            let late = || Outcome::Unknown { reason: format!("no answer within {} s", share.as_secs()) };
-            match outcome.unwrap_or_else(late) {
-                sent @ Outcome::Sent { .. } => {
-                    self.note(n, None);
-                    return sent;
-                }
-                Outcome::Permanent { reason } => {
-                    self.note(n, None);
-                    return Outcome::Permanent { reason: shown(&reason).to_string() };
-                }
-                Outcome::Unknown { reason } => {
-                    let reply = shown(&reason);
-                    self.note(n, Some(ProviderProblem { reply: Arc::clone(&reply), todo: None }));
-                    return Outcome::Unknown { reason: reply.to_string() };
-                }
-                Outcome::Retry { reason, after, todo } => {
-                    let reply = shown(&reason);
-                    wait = Some(after.unwrap_or(DEFER_TIME)).into_iter().chain(wait).min();
-                    reasons.push(format!("{}: {reply}", provider.name));
-                    self.note(n, Some(ProviderProblem { reply, todo }));
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let began = self.clock.monotonic();
+            let (mut reasons, mut wait) = (Vec::new(), None::<Duration>);
+            let order = self.order(&message.to.address);
+            let shown = |reason: &str| text::reason(reason, &message.to.address);
+            for (tried, n) in order.iter().copied().enumerate() {
+                let provider = &self.list[n];
+                let left = self.timeout().saturating_sub(self.clock.monotonic().saturating_sub(began));
+                let share = left / u32::try_from(order.len() - tried).unwrap_or(u32::MAX);
+                let outcome = within(&*self.clock, share, provider.transport.send(message)).await;
+                let late = || Outcome::Unknown { reason: format!("no answer within {} s", share.as_secs()) };
+                match outcome.unwrap_or_else(late) {
+                    sent @ Outcome::Sent { .. } => {
+                        self.note(n, None);
+                        return sent;
+                    }
+                    Outcome::Permanent { reason } => {
+                        self.note(n, None);
+                        return Outcome::Permanent { reason: shown(&reason).to_string() };
+                    }
+                    Outcome::Unknown { reason } => {
+                        let reply = shown(&reason);
+                        self.note(n, Some(ProviderProblem { reply: Arc::clone(&reply), todo: None }));
+                        return Outcome::Unknown { reason: reply.to_string() };
+                    }
+                    Outcome::Retry { reason, after, todo } => {
+                        let reply = shown(&reason);
+                        wait = Some(after.unwrap_or(DEFER_TIME)).into_iter().chain(wait).min();
+                        reasons.push(format!("{}: {reply}", provider.name));
+                        self.note(n, Some(ProviderProblem { reply, todo }));
+                    }
                 }
             }
-        }
-        Outcome::Retry { after: wait, reason: shown(&reasons.join("; ")).to_string(), todo: None }
+            Outcome::Retry { after: wait, reason: shown(&reasons.join("; ")).to_string(), todo: None }
+        })
     }
 
     fn senders(&self) -> Vec<String> {
@@ -148,9 +149,11 @@ impl Transport for Providers {
     }
 
     /// A receipt does not name its provider, so a channel with updates has only one.
-    async fn update(&self, receipt: &str, message: &Message) -> Updated {
-        let Some(provider) = self.list.first() else { return Updated::Finally };
-        provider.transport.update(receipt, message).await
+    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, Updated> {
+        Box::pin(async move {
+            let Some(provider) = self.list.first() else { return Updated::Finally };
+            provider.transport.update(receipt, message).await
+        })
     }
 }
 
@@ -165,11 +168,12 @@ mod tests {
 
     struct Fixed(Outcome, AtomicUsize);
 
-    #[async_trait]
     impl Transport for Fixed {
-        async fn send(&self, _: &Message) -> Outcome {
-            self.1.fetch_add(1, SeqCst);
-            self.0.clone()
+        fn send<'a>(&'a self, _: &'a Message) -> BoxFuture<'a, Outcome> {
+            Box::pin(async move {
+                self.1.fetch_add(1, SeqCst);
+                self.0.clone()
+            })
         }
     }
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::address::AddressError;
 use pd_base::clock::{SharedClock, within};
 use pd_base::config::{Section, non_empty, path, url, within as duration_within};
@@ -212,14 +212,15 @@ impl Pushover {
     }
 }
 
-#[async_trait]
 impl Transport for Pushover {
-    async fn send(&self, message: &Message) -> Outcome {
-        let Some(Ok(_turn)) = within(&*self.clock, TURN_TIMEOUT, self.turns.acquire()).await else {
-            let reason = "other messages take too long".to_owned();
-            return Outcome::Retry { reason, after: Some(REPEAT_AFTER), todo: None };
-        };
-        self.post("messages", &fields(message, &self.settings)).await
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let Some(Ok(_turn)) = within(&*self.clock, TURN_TIMEOUT, self.turns.acquire()).await else {
+                let reason = "other messages take too long".to_owned();
+                return Outcome::Retry { reason, after: Some(REPEAT_AFTER), todo: None };
+            };
+            self.post("messages", &fields(message, &self.settings)).await
+        })
     }
 }
 
@@ -317,7 +318,6 @@ fn quota_reset(headers: &HeaderMap) -> Option<Timestamp> {
         .then(|| Timestamp::from_millis(number("x-limit-app-reset").unwrap_or_default().saturating_mul(1000)))
 }
 
-#[async_trait]
 impl Polled for Pushover {
     fn name(&self) -> Option<&'static str> {
         Some("pushover")
@@ -327,51 +327,58 @@ impl Polled for Pushover {
         self.pause.problem()
     }
 
-    async fn next(&self, _: &Awaited<'_>) -> Poll {
-        let now = self.clock.monotonic();
-        let wait = match self.next_awaited() {
-            Some((receipt, token, read_at)) if read_at <= now => {
-                match self.read_receipt(&receipt).await {
-                    Ok(true) => {
-                        self.pause.succeeded();
-                        // If the answer cannot be stored now, it is read again.
-                        self.postpone(&receipt, Some(RECEIPT_READ));
-                        let id = format!("pushover:{receipt}");
-                        return Poll::of(vec![Received::Choice { id, token, choice: Choice::Acknowledge }]);
+    fn next<'a>(&'a self, _: &'a Awaited<'_>) -> BoxFuture<'a, Poll> {
+        Box::pin(async move {
+            let now = self.clock.monotonic();
+            let wait = match self.next_awaited() {
+                Some((receipt, token, read_at)) if read_at <= now => {
+                    match self.read_receipt(&receipt).await {
+                        Ok(true) => {
+                            self.pause.succeeded();
+                            // If the answer cannot be stored now, it is read again.
+                            self.postpone(&receipt, Some(RECEIPT_READ));
+                            let id = format!("pushover:{receipt}");
+                            return Poll::of(vec![Received::Choice {
+                                id,
+                                token,
+                                choice: Choice::Acknowledge,
+                            }]);
+                        }
+                        Ok(false) => {
+                            self.pause.succeeded();
+                            self.postpone(&receipt, None);
+                        }
+                        Err(Outcome::Permanent { .. }) => self.postpone(&receipt, Some(RECEIPT_READ)),
+                        Err(Outcome::Retry { reason, todo, .. }) => {
+                            self.pause.after_failure(&reason, todo).await;
+                            return Poll::failed();
+                        }
+                        Err(Outcome::Unknown { reason }) => {
+                            self.pause.after_failure(&reason, None).await;
+                            return Poll::failed();
+                        }
+                        Err(Outcome::Sent { .. }) => {}
                     }
-                    Ok(false) => {
-                        self.pause.succeeded();
-                        self.postpone(&receipt, None);
-                    }
-                    Err(Outcome::Permanent { .. }) => self.postpone(&receipt, Some(RECEIPT_READ)),
-                    Err(Outcome::Retry { reason, todo, .. }) => {
-                        self.pause.after_failure(&reason, todo).await;
-                        return Poll::failed();
-                    }
-                    Err(Outcome::Unknown { reason }) => {
-                        self.pause.after_failure(&reason, None).await;
-                        return Poll::failed();
-                    }
-                    Err(Outcome::Sent { .. }) => {}
+                    return Poll::default();
                 }
-                return Poll::default();
-            }
-            Some((_, _, read_at)) => read_at - now,
-            None => IDLE_MAX,
-        };
-        within(&*self.clock, wait.min(IDLE_MAX), self.ringing_changed.notified()).await;
-        Poll::default()
+                Some((_, _, read_at)) => read_at - now,
+                None => IDLE_MAX,
+            };
+            within(&*self.clock, wait.min(IDLE_MAX), self.ringing_changed.notified()).await;
+            Poll::default()
+        })
     }
 
     /// Whoever confirms a message sees that it stops.
-    async fn respond(&self, _: &Received, _: &str) {}
+    fn respond<'a>(&'a self, _: &'a Received, _: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {})
+    }
 
     fn rings(&self) -> Option<&dyn Rings> {
         Some(self)
     }
 }
 
-#[async_trait]
 impl Rings for Pushover {
     fn channel(&self) -> Channel {
         Channel::Pushover
@@ -395,23 +402,25 @@ impl Rings for Pushover {
         self.ringing_changed.notify_one();
     }
 
-    async fn silence(&self, what: &Silence) -> bool {
-        let path = match what {
-            Silence::Message(receipt) if !is_key(receipt) => return true,
-            Silence::Message(receipt) => format!("receipts/{receipt}/cancel"),
-            Silence::Incident(id) => format!("receipts/cancel_by_tag/{id}"),
-            Silence::Tests(user) => format!("receipts/cancel_by_tag/{}", test_tag(*user)),
-        };
-        let _one = self.others.lock().await;
-        let _turn = self.turns.acquire().await;
-        match self.post(&path, &[]).await {
-            // A message that is unknown, or does not ring any more, cannot be cancelled later either.
-            Outcome::Sent { .. } | Outcome::Permanent { .. } => true,
-            Outcome::Retry { reason, .. } | Outcome::Unknown { reason } => {
-                tracing::warn!(reason, "messages by Pushover still ring: cancelling them is tried again");
-                false
+    fn silence<'a>(&'a self, what: &'a Silence) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let path = match what {
+                Silence::Message(receipt) if !is_key(receipt) => return true,
+                Silence::Message(receipt) => format!("receipts/{receipt}/cancel"),
+                Silence::Incident(id) => format!("receipts/cancel_by_tag/{id}"),
+                Silence::Tests(user) => format!("receipts/cancel_by_tag/{}", test_tag(*user)),
+            };
+            let _one = self.others.lock().await;
+            let _turn = self.turns.acquire().await;
+            match self.post(&path, &[]).await {
+                // A message that is unknown, or does not ring any more, cannot be cancelled later either.
+                Outcome::Sent { .. } | Outcome::Permanent { .. } => true,
+                Outcome::Retry { reason, .. } | Outcome::Unknown { reason } => {
+                    tracing::warn!(reason, "messages by Pushover still ring: cancelling them is tried again");
+                    false
+                }
             }
-        }
+        })
     }
 }
 

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::address::{self, AddressError};
 use pd_base::details::{Part, parts};
 use pd_domain::channel::Channel;
@@ -68,24 +68,25 @@ fn connect(settings: &Settings, deps: &Deps<'_>) -> Result<Connection, String> {
     )
 }
 
-#[async_trait]
 impl Transport for Teams {
     fn timeout(&self) -> Duration {
         self.0.timeout()
     }
 
-    async fn send(&self, message: &Message) -> Outcome {
-        let (url, body) = match message.to.address.strip_suffix(SHARED) {
-            Some(url) => (url, body(&shared_room::read_only(message))),
-            None => (message.to.address.as_str(), body(message)),
-        };
-        match self.0.post_explained(url, body.to_string().into_bytes(), |request| request, todo).await {
-            // Whether it posts the card, it does not say.
-            Outcome::Sent { receipt } => Outcome::Sent { receipt: format!("{receipt} by the workflow") },
-            failure @ (Outcome::Retry { .. } | Outcome::Permanent { .. } | Outcome::Unknown { .. }) => {
-                failure
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let (url, body) = match message.to.address.strip_suffix(SHARED) {
+                Some(url) => (url, body(&shared_room::read_only(message))),
+                None => (message.to.address.as_str(), body(message)),
+            };
+            match self.0.post_explained(url, body.to_string().into_bytes(), |request| request, todo).await {
+                // Whether it posts the card, it does not say.
+                Outcome::Sent { receipt } => Outcome::Sent { receipt: format!("{receipt} by the workflow") },
+                failure @ (Outcome::Retry { .. } | Outcome::Permanent { .. } | Outcome::Unknown { .. }) => {
+                    failure
+                }
             }
-        }
+        })
     }
 }
 

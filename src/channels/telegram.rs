@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use data_encoding::HEXLOWER;
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::config::{Section, path, url, within};
 use pd_base::mutex::Mutex;
@@ -164,28 +164,31 @@ impl Telegram {
     }
 }
 
-#[async_trait]
 impl Transport for Telegram {
-    async fn send(&self, message: &Message) -> Outcome {
-        match self.post(message).await {
-            Ok(receipt) => Outcome::Sent { receipt: receipt.to_string() },
-            Err(failure) => failure,
-        }
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            match self.post(message).await {
+                Ok(receipt) => Outcome::Sent { receipt: receipt.to_string() },
+                Err(failure) => failure,
+            }
+        })
     }
 
-    async fn update(&self, receipt: &str, message: &Message) -> Updated {
-        let receipt = Receipt::parse(receipt).filter(|receipt| receipt.may_be_of(self.bot));
-        let Some((receipt, address)) = receipt.zip(Address::parse(&message.to.address)) else {
-            return Updated::Finally;
-        };
-        match self.edit(receipt, address.chat, message).await {
-            Err(Outcome::Retry { after, todo: None, .. }) => Updated::Later { after },
-            Err(Outcome::Unknown { .. }) => Updated::Later { after: None },
-            // Refused: it shows this already, or its user has deleted it.
-            Ok(()) | Err(Outcome::Sent { .. } | Outcome::Permanent { .. } | Outcome::Retry { .. }) => {
-                Updated::Finally
+    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, Updated> {
+        Box::pin(async move {
+            let receipt = Receipt::parse(receipt).filter(|receipt| receipt.may_be_of(self.bot));
+            let Some((receipt, address)) = receipt.zip(Address::parse(&message.to.address)) else {
+                return Updated::Finally;
+            };
+            match self.edit(receipt, address.chat, message).await {
+                Err(Outcome::Retry { after, todo: None, .. }) => Updated::Later { after },
+                Err(Outcome::Unknown { .. }) => Updated::Later { after: None },
+                // Refused: it shows this already, or its user has deleted it.
+                Ok(()) | Err(Outcome::Sent { .. } | Outcome::Permanent { .. } | Outcome::Retry { .. }) => {
+                    Updated::Finally
+                }
             }
-        }
+        })
     }
 }
 

@@ -10,8 +10,8 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
@@ -82,7 +82,6 @@ pub enum Error {
 }
 
 /// Background work that runs in rounds of small steps.
-#[async_trait]
 pub trait Job: Send + 'static {
     fn name(&self) -> &'static str;
 
@@ -91,7 +90,7 @@ pub trait Job: Send + 'static {
 
     /// Runs one round. All access to a store goes through [`Pace::step`]. Dropping the future at any point costs only
     /// work that is repeated.
-    async fn round(&mut self, pace: &mut Pace) -> Result<(), Error>;
+    fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>>;
 }
 
 /// Progress of one job.

@@ -6,11 +6,10 @@ mod push;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use pd_kit::office::{LIMIT, Office, SCREENS, has, link, office, status};
 use pd_kit::doubles::ntfy;
+use pd_kit::office::{LIMIT, Office, SCREENS, has, link, office, status};
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
-
 
 /// By `pd open`, which needs no tap.
 fn sign_in_as_bob(office: &Office, browser: &mut Chromium) {
@@ -196,7 +195,8 @@ fn a_board_is_live_turns_grey_and_ends_with_its_link() {
 fn every_screen_is_accessible_fits_and_shows_hostile_text_as_text() {
     let browser = &mut Chromium::start();
     let modules = PathBuf::from(std::env::var_os("NODE_PATH").unwrap_or_default());
-    let axe = std::fs::read_to_string(modules.join("axe-core/axe.min.js")).expect("axe-core must be installed in NODE_PATH: see docs/testing.md");
+    let axe = std::fs::read_to_string(modules.join("axe-core/axe.min.js"))
+        .expect("axe-core must be installed in NODE_PATH: see docs/testing.md");
     let office = office();
     let mut findings = Vec::new();
     let mut check = |browser: &mut Chromium, url: &str| {

@@ -1,13 +1,13 @@
 //! Web Push in the browser: the notification and its button.
 
-use std::time::Duration;
-use pd_kit::office::{office, signed_in, status};
 use pd_kit::doubles::http::Reply;
 use pd_kit::doubles::web_push::Subscription;
+use pd_kit::office::LIMIT;
+use pd_kit::office::{office, signed_in, status};
 use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
-use pd_kit::office::LIMIT;
+use std::time::Duration;
 
 use crate::{send, sign_in_as_bob};
 
@@ -70,4 +70,3 @@ fn a_push_is_shown_and_its_button_acknowledges_or_says_that_it_has_not() {
     acknowledge(browser);
     assert_eq!(status(&office, 1), "acknowledged");
 }
-

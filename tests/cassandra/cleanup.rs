@@ -75,7 +75,7 @@ fn a_run_to_be_killed() {
 /// A child that is starting two nodes, in its own process group.
 fn start_child() -> (Child, ChildResources) {
     fetch::tools().unwrap();
- let folder = tempfile::Builder::new().prefix("pd-end").tempdir().unwrap();
+    let folder = tempfile::Builder::new().prefix("pd-end").tempdir().unwrap();
     let report = folder.path().join("report");
     // Shells may start background jobs with interrupts ignored.
     let child = Command::new("env")
@@ -104,7 +104,8 @@ fn start_child() -> (Child, ChildResources) {
     };
     assert!(poll(TIMEOUT, || java() == 2), "two nodes");
     assert!(traces.folder.exists() && traces.link.as_ref().is_none_or(|link| link.exists()));
-    (child, traces) }
+    (child, traces)
+}
 
 impl ChildResources {
     fn assert_removed(&self, folder_too: bool) {

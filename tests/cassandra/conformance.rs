@@ -7,18 +7,24 @@ use pd_kit::conformance::stores::retrying;
 use pd_kit::conformance::{archive_model, journal_model, start_later};
 use pd_store::archive::Archive;
 use pd_store::journal::{JournalName, JournalStore, Seq};
+use pd_store::shared::Database;
 use proptest::collection::vec;
 use proptest::prelude::ProptestConfig;
-use pd_store::shared::Database;
 
 use crate::store::{another_session, archive, journal, namespace, store};
 
 pd_kit::journal_tests!(with_journals);
 pd_kit::archive_tests!(with_archive);
 
-async fn with_journals(case: impl AsyncFn(&Arc<dyn JournalStore>)) { let cluster = store().await; case(&retrying(journal(&cluster, namespace()).await)).await; }
+async fn with_journals(case: impl AsyncFn(&Arc<dyn JournalStore>)) {
+    let cluster = store().await;
+    case(&retrying(journal(&cluster, namespace()).await)).await;
+}
 
-async fn with_archive(case: impl AsyncFn(&dyn Archive)) { let cluster = store().await; case(&archive(&cluster, namespace()).await).await; }
+async fn with_archive(case: impl AsyncFn(&dyn Archive)) {
+    let cluster = store().await;
+    case(&archive(&cluster, namespace()).await).await;
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_journal_on_a_cluster_may_begin_later() {
@@ -69,8 +75,9 @@ fn cassandra_answers_as_the_model() {
     let mut runner = proptest::test_runner::TestRunner::new(config);
     let played = runner.run(&vec(archive_model::step(), 1..15), |steps| {
         let database = Database::Cassandra(cluster.store.clone());
-        runtime.block_on(async { archive_model::play(archive_model::Shared::open(database, namespace()).await, steps).await })
+        runtime.block_on(async {
+            archive_model::play(archive_model::Shared::open(database, namespace()).await, steps).await
+        })
     });
     played.unwrap();
 }
-

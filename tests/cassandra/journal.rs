@@ -6,8 +6,8 @@ use pd_store::journal::{
     AppendResult, Error, Extent, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq,
 };
 
-use pd_kit::conformance::stores::{entry, fill, journal_name, read_all, retrying};
 use crate::store::{OnCluster, another_session, journal, namespace, store};
+use pd_kit::conformance::stores::{entry, fill, journal_name, read_all, retrying};
 
 /// One handle on the same journals for each of this many processes.
 async fn processes(count: usize) -> Option<(OnCluster, Vec<Arc<dyn JournalStore>>)> {

@@ -3,7 +3,10 @@
 use pd_base::config::Stores;
 use pd_kit::cluster::{Datacenter, Shared, shared};
 use pd_kit::conformance::content::{create_installation, in_files, on_cluster, stores};
-use pd_kit::conformance::moves::{INCIDENT_TIMEOUT, failing_output, find_check, new_move, open_incident, open_incidents, read_marker, run, run_until};
+use pd_kit::conformance::moves::{
+    INCIDENT_TIMEOUT, failing_output, find_check, new_move, open_incident, open_incidents, read_marker, run,
+    run_until,
+};
 use pd_kit::rig::Rig;
 use pd_server::offline::{self, Error, Phase};
 use pd_store::journal::StoreUnusable;

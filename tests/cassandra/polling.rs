@@ -7,9 +7,9 @@ use pd_kit::cluster::{DATACENTERS, alone};
 use pd_kit::datacenter::installation::status;
 use pd_kit::datacenter::{Installation, configuration};
 use pd_kit::doubles::twilio::{Server, TOKEN};
+use pd_kit::rig::paging::{ANN, entries, incident, open_and_page, user};
 use pd_kit::rig::{Rig, event, poll};
 use serde_json::Value;
-use pd_kit::rig::paging::{ANN, entries, incident, open_and_page, user};
 
 const TIMEOUT: Duration = Duration::from_secs(180);
 

@@ -8,15 +8,12 @@ use pd_kit::authority::Authority;
 use pd_kit::cluster::{Cluster, Member, Speed, cql, fetch};
 use pd_kit::rig::{Rig, poll};
 
-
 /// How long the node may take to create its first user.
 const START: Duration = Duration::from_secs(300);
 const STATEMENT: Duration = Duration::from_secs(10);
 /// How long an incident may take to appear.
 const INCIDENT_TIMEOUT: Duration = Duration::from_secs(60);
 const ADMIN: (&str, &str) = ("cassandra", "cassandra");
-
-
 
 /// A server configuration that uses these files of the directory `at`.
 fn configuration(at: &Path, url: &str, user: &str, password: &str, ca: &str, shows: bool) -> String {

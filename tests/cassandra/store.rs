@@ -1,6 +1,5 @@
 //! Stores on the cluster: one keyspace for all tests that only use it, in which each has its own namespaces.
 
-
 use std::ops::Deref;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};

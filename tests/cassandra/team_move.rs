@@ -41,7 +41,7 @@ fn every_answer_is_the_same_in_each_store() {
 
     let cluster = shared();
     let cassandra = cluster.url(&cluster.keyspace_name(), Datacenter::One);
-let route = [postgres.new_url(), cassandra, postgres.new_url(), "sqlite:back.db".to_owned()];
+    let route = [postgres.new_url(), cassandra, postgres.new_url(), "sqlite:back.db".to_owned()];
     let settings = std::fs::read_to_string(office.rig.home().join("pd.toml")).unwrap();
     let mut from = "sqlite:pd.db".to_owned();
     for to in route {

@@ -2,11 +2,10 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests; the output names seeds")]
 
+use pd_kit::simulation::{Mode, examine, run};
 
-use pd_kit::simulation::{Mode,  examine, run};
-
-
-fn assert_clean(mode: Mode) { let seed = pd_kit::rig::rng::seed("simulation");
+fn assert_clean(mode: Mode) {
+    let seed = pd_kit::rig::rng::seed("simulation");
     println!("seed {seed}, {mode:?} mode");
     let report = examine(seed, mode);
     let found = report.failures.join("\n");
@@ -23,20 +22,31 @@ fn the_same_seed_gives_the_same_trace() {
 }
 
 #[test]
-fn safety_mode_is_clean() { assert_clean(Mode::Safety); }
+fn safety_mode_is_clean() {
+    assert_clean(Mode::Safety);
+}
 
 #[test]
-fn liveness_mode_is_clean() { assert_clean(Mode::Liveness); }
+fn liveness_mode_is_clean() {
+    assert_clean(Mode::Liveness);
+}
 
 #[test]
-fn overload_mode_is_clean() { assert_clean(Mode::Overload); }
+fn overload_mode_is_clean() {
+    assert_clean(Mode::Overload);
+}
 
 #[test]
-fn answers_mode_is_clean() { assert_clean(Mode::Answers); }
+fn answers_mode_is_clean() {
+    assert_clean(Mode::Answers);
+}
 
 #[test]
-fn senders_mode_is_clean() { assert_clean(Mode::Senders); }
+fn senders_mode_is_clean() {
+    assert_clean(Mode::Senders);
+}
 
 #[test]
-fn upgrade_mode_is_clean() { assert_clean(Mode::Upgrade); }
-
+fn upgrade_mode_is_clean() {
+    assert_clean(Mode::Upgrade);
+}

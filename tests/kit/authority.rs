@@ -24,4 +24,3 @@ impl Authority {
         self.0.pem()
     }
 }
-

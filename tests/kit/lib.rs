@@ -7,14 +7,14 @@
 pub mod archived;
 pub mod authority;
 pub mod bench;
-pub mod conformance;
-pub mod office;
-pub mod purge_fixture;
 pub mod cluster;
+pub mod conformance;
 pub mod datacenter;
 pub mod doubles;
 pub mod memory;
+pub mod office;
 pub mod postgres;
+pub mod purge_fixture;
 pub mod rig;
 pub mod simulation;
 

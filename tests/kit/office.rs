@@ -4,11 +4,11 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use pd_base::clock::{Clock as _, SystemClock};
-use pd_base::time::Timestamp;
-use crate::rig::browser::Browser;
 use crate::doubles::smtp;
 use crate::rig::Rig;
+use crate::rig::browser::Browser;
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::time::Timestamp;
 use serde_json::json;
 
 /// A generous limit: the machine may be busy with other tests.
@@ -174,4 +174,3 @@ pub fn signed_in(office: &Office, name: &str) -> Browser {
     browser.press(&page, "Sign in", &[]).shows(200, &["Page somebody"]);
     browser
 }
-

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
+use crate::memory::archive::MemoryArchive;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use pd_base::clock::{Clock, SharedClock};
 use pd_base::ids::{Ids as _, SystemIds};
 use pd_base::time::Timestamp;
@@ -16,7 +17,6 @@ use pd_domain::id::IdKey;
 use pd_domain::incidents::input::Input;
 use pd_domain::service::RoutingKey;
 use pd_domain::user::Role;
-use crate::memory::archive::MemoryArchive;
 use pd_pipeline::door::{self, Head, RawEvents};
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::keyring::Keyring;
@@ -48,7 +48,6 @@ impl TestClock {
     }
 }
 
-#[async_trait]
 impl Clock for TestClock {
     fn now(&self) -> Timestamp {
         Timestamp::from_millis(self.moved.load(Ordering::Relaxed)).plus(self.monotonic())
@@ -58,8 +57,10 @@ impl Clock for TestClock {
         self.began.elapsed()
     }
 
-    async fn sleep(&self, duration: Duration) {
-        tokio::time::sleep(duration).await;
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            tokio::time::sleep(duration).await;
+        })
     }
 }
 

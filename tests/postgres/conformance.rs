@@ -3,32 +3,35 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_kit::conformance::content::{create_installation, in_files, on_cluster, stores};
+use pd_kit::conformance::moves::{new_move, run, run_until};
 use pd_kit::conformance::stores::retrying;
 use pd_kit::conformance::{archive_model, journal_model, start_later};
 use pd_store::archive::Archive;
 use pd_store::journal::{JournalName, JournalStore, Seq};
+use pd_store::shared::Namespace;
 use proptest::collection::vec;
 use proptest::prelude::ProptestConfig;
-use pd_store::shared::Namespace;
-use pd_kit::conformance::content::{create_installation, in_files, on_cluster, stores};
-use pd_kit::conformance::moves::{new_move, run, run_until};
 
 use crate::{archive, create, database, journals};
 
 pd_kit::journal_tests!(with_journals);
 pd_kit::archive_tests!(with_archive);
 
-async fn with_journals(case: impl AsyncFn(&Arc<dyn JournalStore>)) { case(&retrying(journals(&database().await).await)).await; }
+async fn with_journals(case: impl AsyncFn(&Arc<dyn JournalStore>)) {
+    case(&retrying(journals(&database().await).await)).await;
+}
 
-async fn with_archive(case: impl AsyncFn(&dyn Archive)) { case(&archive(&database().await).await).await; }
+async fn with_archive(case: impl AsyncFn(&dyn Archive)) {
+    case(&archive(&database().await).await).await;
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_journal_on_postgres_may_begin_later() {
     let database = database().await;
     let of = journals(&database).await;
     let begin = async |log: &JournalName, first| of.begin_at(log, Seq(first)).await;
-    start_later::check(of.clone(), begin, async || journals(&database).await as Arc<dyn JournalStore>)
-        .await;
+    start_later::check(of.clone(), begin, async || journals(&database).await as Arc<dyn JournalStore>).await;
 }
 
 #[test]
@@ -43,7 +46,12 @@ fn postgres_does_what_the_model_does() {
     let done = proptest::test_runner::TestRunner::new(config).run(&journal_model::steps(), |steps| {
         runtime.block_on(async {
             let database = database().await;
-            journal_model::compare(journal_model::Shared::new(database, Namespace::JOURNALS).await, steps, Duration::ZERO).await;
+            journal_model::compare(
+                journal_model::Shared::new(database, Namespace::JOURNALS).await,
+                steps,
+                Duration::ZERO,
+            )
+            .await;
         });
         Ok(())
     });
@@ -54,12 +62,14 @@ fn postgres_does_what_the_model_does() {
 fn postgres_answers_as_the_model() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let config = ProptestConfig { cases: 20, source_file: Some(file!()), ..ProptestConfig::default() };
-    let played = proptest::test_runner::TestRunner::new(config).run(&vec(archive_model::step(), 1..25), |steps| {
-        runtime.block_on(async {
-            let database = database().await;
-            archive_model::play(archive_model::Shared::open(database, Namespace::ARCHIVE).await, steps).await
-        })
-    });
+    let played =
+        proptest::test_runner::TestRunner::new(config).run(&vec(archive_model::step(), 1..25), |steps| {
+            runtime.block_on(async {
+                let database = database().await;
+                archive_model::play(archive_model::Shared::open(database, Namespace::ARCHIVE).await, steps)
+                    .await
+            })
+        });
     played.unwrap();
 }
 
@@ -78,4 +88,3 @@ async fn an_installation_moves_to_postgres_and_back() {
     run(&new_move(&there.to, &stores("sqlite:back.db"), data)).await.unwrap();
     assert_eq!(in_files(data, "back").await, before);
 }
-

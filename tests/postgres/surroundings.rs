@@ -9,8 +9,8 @@ use pd_store::journal::{AppendResult, Error, Seq};
 
 use super::{TIMEOUT, configuration, create, journals, offline, open, open_incident, settled, triggered};
 use pd_kit::authority::Authority;
-use pd_kit::rig::disk::Disk;
 use pd_kit::conformance::stores::{entry, journal_name};
+use pd_kit::rig::disk::Disk;
 
 /// Runs a command with this configuration.
 fn with_configuration(rig: &Rig, configuration: &str, arguments: &[&str]) -> (i32, String) {
@@ -21,7 +21,7 @@ fn with_configuration(rig: &Rig, configuration: &str, arguments: &[&str]) -> (i3
 #[test]
 fn a_server_works_through_pgbouncer_in_transaction_mode() {
     let server = shared();
-let pgbouncer = find_program("pgbouncer");
+    let pgbouncer = find_program("pgbouncer");
     let address = new_address();
     let settings = format!(
         "[databases]\npd = host={} port={PORT} user=pd\n[pgbouncer]\nlisten_addr = {address}\nlisten_port = {PORT}\n\
@@ -151,7 +151,8 @@ fn a_server_makes_do_with_the_connections_that_are_free() {
 
 #[tokio::test]
 async fn a_full_disk_refuses_appends_and_loses_nothing() {
-    let disk = Disk::mount("a_full_disk_refuses_appends_and_loses_nothing").expect("mounting a tmpfs needs root");
+    let disk =
+        Disk::mount("a_full_disk_refuses_appends_and_loses_nothing").expect("mounting a tmpfs needs root");
     let server = Server::start();
     for directory in [disk.path().parent().unwrap(), &disk.path()] {
         fs::set_permissions(directory, fs::Permissions::from_mode(0o777)).unwrap();

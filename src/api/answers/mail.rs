@@ -1,6 +1,6 @@
 //! Replies to mails. One that does not do what its writer may expect is refused, so that they get a bounce with the reason.
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use http::StatusCode;
 use pd_domain::answer::{Done, Effect, Refusal, Said, Words, own_words};
 use pd_pipeline::ingest::RejectReason;
@@ -9,34 +9,41 @@ use pd_senders::inbound::mail::Replies;
 use super::reply::{INVALID_TOKEN, nothing_done};
 use crate::deps::Deps;
 
-#[async_trait]
 impl Replies for Deps {
-    async fn answer(&self, token: &str, text: &str, id: Option<&str>) -> Result<(), RejectReason> {
-        let refused = |why: String| RejectReason::invalid(StatusCode::BAD_REQUEST, why);
-        if self.incidents.borrow().account.is_none() {
-            return Err(RejectReason::unavailable("the state of the incidents is being read"));
-        }
-        let grant = self
-            .keyring
-            .read_answer(token)
-            .ok_or_else(|| refused(format!("Nothing was done. {INVALID_TOKEN}")))?;
-        let (incidents, text) = (grant.incidents.clone(), own_words(text));
-        let has_command = Words::parse(&text).is_some();
-        let result = self.answers.answer(grant, Said::Text(text.into()), id).await;
-        let result = result.map_err(|error| RejectReason::unavailable(error.to_string()))?;
-        let state = self.answers.state();
-        let waits = |number: &&_| result.user.is_some_and(|user| state.waiting.contains(&(user, **number)));
-        match (&result.effect, incidents.iter().find(waits)) {
-            (Effect::Refused(Refusal::NotUnderstood), _) => Err(refused(
-                "nothing was done: write ack, resolve or a note above the quoted page".to_owned(),
-            )),
-            (Effect::Refused(why), _) => Err(refused(nothing_done(why))),
-            (Effect::Applied { done, .. }, Some(number)) if !has_command && done == &[Done::Noted] => {
-                Err(refused(format!(
-                    "Your text was added as a note, but #{number} is not acknowledged: begin your reply with ack or resolve."
-                )))
+    fn answer<'a>(
+        &'a self,
+        token: &'a str,
+        text: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<(), RejectReason>> {
+        Box::pin(async move {
+            let refused = |why: String| RejectReason::invalid(StatusCode::BAD_REQUEST, why);
+            if self.incidents.borrow().account.is_none() {
+                return Err(RejectReason::unavailable("the state of the incidents is being read"));
             }
-            (Effect::Applied { .. } | Effect::Tested, _) => Ok(()),
-        }
+            let grant = self
+                .keyring
+                .read_answer(token)
+                .ok_or_else(|| refused(format!("Nothing was done. {INVALID_TOKEN}")))?;
+            let (incidents, text) = (grant.incidents.clone(), own_words(text));
+            let has_command = Words::parse(&text).is_some();
+            let result = self.answers.answer(grant, Said::Text(text.into()), id).await;
+            let result = result.map_err(|error| RejectReason::unavailable(error.to_string()))?;
+            let state = self.answers.state();
+            let waits =
+                |number: &&_| result.user.is_some_and(|user| state.waiting.contains(&(user, **number)));
+            match (&result.effect, incidents.iter().find(waits)) {
+                (Effect::Refused(Refusal::NotUnderstood), _) => Err(refused(
+                    "nothing was done: write ack, resolve or a note above the quoted page".to_owned(),
+                )),
+                (Effect::Refused(why), _) => Err(refused(nothing_done(why))),
+                (Effect::Applied { done, .. }, Some(number)) if !has_command && done == &[Done::Noted] => {
+                    Err(refused(format!(
+                        "Your text was added as a note, but #{number} is not acknowledged: begin your reply with ack or resolve."
+                    )))
+                }
+                (Effect::Applied { .. } | Effect::Tested, _) => Ok(()),
+            }
+        })
     }
 }

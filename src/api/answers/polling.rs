@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::backoff::Backoff;
 use pd_base::ids::SharedIds;
 use pd_base::mutants::{self, Mutant};
@@ -29,10 +29,9 @@ const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(
 const NOT_STORED: &str = "Your answer may not have been stored. Please answer again.";
 
 /// Writes what whoever answered is told.
-#[async_trait]
 pub trait Wording: Send + Sync {
     /// `None`: nothing.
-    async fn reply(&self, to: &Received, handled: &Handled) -> Option<String>;
+    fn reply<'a>(&'a self, to: &'a Received, handled: &'a Handled) -> BoxFuture<'a, Option<String>>;
 }
 
 /// The processes that share a store.

@@ -1,6 +1,6 @@
 //! What came of an answer, in the words for its writer: what was done, to which incidents, and what else waits.
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_channels::answers::Received;
 use pd_domain::answer::{AnswerResult, Done, Effect, Listed, Refusal, Reply};
 use pd_domain::id::UserId;
@@ -13,36 +13,41 @@ use crate::deps::Deps;
 pub(super) const INVALID_TOKEN: &str = "This is not a valid answer to a message of this installation.";
 const TESTED: &str = "Thank you: pd can reach you here.";
 
-#[async_trait]
 impl Wording for Deps {
-    async fn reply(&self, to: &Received, handled: &Handled) -> Option<String> {
-        let state = self.answers.state();
-        let (user, effect) = match handled {
-            Handled::Silent | Handled::Decided(AnswerResult { reply: Reply::Withheld, .. }) => return None,
-            Handled::InvalidToken => return Some(format!("Nothing was done. {INVALID_TOKEN}")),
-            Handled::Asked(grant) => {
-                return Some(match grant.owner(&state, self.clock.now()) {
-                    Ok(_) if grant.incidents.is_empty() => TESTED.to_owned(),
-                    Ok(user) => standing::lines(self, user, &grant.incidents.iter().copied().collect())
-                        .await
-                        .join("\n"),
-                    Err(why) => refusal(&why),
-                });
+    fn reply<'a>(&'a self, to: &'a Received, handled: &'a Handled) -> BoxFuture<'a, Option<String>> {
+        Box::pin(async move {
+            let state = self.answers.state();
+            let (user, effect) = match handled {
+                Handled::Silent | Handled::Decided(AnswerResult { reply: Reply::Withheld, .. }) => {
+                    return None;
+                }
+                Handled::InvalidToken => return Some(format!("Nothing was done. {INVALID_TOKEN}")),
+                Handled::Asked(grant) => {
+                    return Some(match grant.owner(&state, self.clock.now()) {
+                        Ok(_) if grant.incidents.is_empty() => TESTED.to_owned(),
+                        Ok(user) => standing::lines(self, user, &grant.incidents.iter().copied().collect())
+                            .await
+                            .join("\n"),
+                        Err(why) => refusal(&why),
+                    });
+                }
+                Handled::Decided(result) => {
+                    (result.user.and_then(|user| state.users.get(&user)), &result.effect)
+                }
+            };
+            let (mut lines, shown) = match effect {
+                Effect::Tested => (vec![TESTED.to_owned()], None),
+                Effect::Refused(why @ Refusal::Ambiguous(open)) => (vec![nothing_done(why)], Some(open)),
+                Effect::Refused(why) => (vec![nothing_done(why)], None),
+                Effect::Applied { incidents, done } => (Vec::from_iter(headline(done)), Some(incidents)),
+            };
+            if let (Some(user), Some(shown)) = (user, shown) {
+                lines.extend(standing::lines(self, user, shown).await);
             }
-            Handled::Decided(result) => (result.user.and_then(|user| state.users.get(&user)), &result.effect),
-        };
-        let (mut lines, shown) = match effect {
-            Effect::Tested => (vec![TESTED.to_owned()], None),
-            Effect::Refused(why @ Refusal::Ambiguous(open)) => (vec![nothing_done(why)], Some(open)),
-            Effect::Refused(why) => (vec![nothing_done(why)], None),
-            Effect::Applied { incidents, done } => (Vec::from_iter(headline(done)), Some(incidents)),
-        };
-        if let (Some(user), Some(shown)) = (user, shown) {
-            lines.extend(standing::lines(self, user, shown).await);
-        }
-        let can_write = matches!(to, Received::Text { .. });
-        lines.extend(user.and_then(|user| waiting(self, user.id, shown, can_write)));
-        Some(lines.join("\n"))
+            let can_write = matches!(to, Received::Text { .. });
+            lines.extend(user.and_then(|user| waiting(self, user.id, shown, can_write)));
+            Some(lines.join("\n"))
+        })
     }
 }
 

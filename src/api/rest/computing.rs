@@ -93,7 +93,6 @@ mod tests {
     #[derive(Debug, Default)]
     struct Seconds(AtomicU64);
 
-    #[async_trait::async_trait]
     impl Clock for Seconds {
         fn now(&self) -> Timestamp {
             Timestamp::EPOCH.plus(self.monotonic())
@@ -101,8 +100,10 @@ mod tests {
         fn monotonic(&self) -> Duration {
             Duration::from_secs(self.0.load(SeqCst))
         }
-        async fn sleep(&self, duration: Duration) {
-            self.0.fetch_add(duration.as_secs(), SeqCst);
+        fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+            Box::pin(async move {
+                self.0.fetch_add(duration.as_secs(), SeqCst);
+            })
         }
     }
 

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template as _;
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use lettre::message::Mailbox;
 use pd_base::address;
 use pd_domain::channel::Channel;
@@ -221,7 +221,6 @@ fn deferred_outcome(refusals: &[RelayRefusal]) -> Outcome {
     Outcome::Retry { after, reason, todo: None }
 }
 
-#[async_trait]
 impl Transport for Email {
     fn timeout(&self) -> Duration {
         self.timeout + QUIT_MAX
@@ -231,12 +230,14 @@ impl Transport for Email {
         vec![self.from.email.to_string()]
     }
 
-    async fn send(&self, message: &Message) -> Outcome {
-        match mail::encode_message(message, &self.from, self.reply_to.as_ref()) {
-            Ok(letter) => self.submit(&letter).await,
-            Err(error) => Outcome::Permanent {
-                reason: text::reason(&error.to_string(), &message.to.address).to_string(),
-            },
-        }
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            match mail::encode_message(message, &self.from, self.reply_to.as_ref()) {
+                Ok(letter) => self.submit(&letter).await,
+                Err(error) => Outcome::Permanent {
+                    reason: text::reason(&error.to_string(), &message.to.address).to_string(),
+                },
+            }
+        })
     }
 }

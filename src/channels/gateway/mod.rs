@@ -18,7 +18,7 @@ pub(super) mod template;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 
 use self::exec::Program;
 use self::fields::Request;
@@ -224,10 +224,9 @@ struct GatewayTransport {
     channel: Channel,
 }
 
-#[async_trait]
 impl Transport for GatewayTransport {
-    async fn send(&self, message: &Message) -> Outcome {
-        self.gateway.send(message, self.channel).await
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move { self.gateway.send(message, self.channel).await })
     }
 
     fn senders(&self) -> Vec<String> {
@@ -238,13 +237,14 @@ impl Transport for GatewayTransport {
 /// Gets the messages for gateways that are not configured.
 struct MissingGateway;
 
-#[async_trait]
 impl Transport for MissingGateway {
-    async fn send(&self, message: &Message) -> Outcome {
-        let name = message.to.address.split(':').next().unwrap_or_default();
-        let todo = "add [deliver.gateway.NAME] to the server's configuration, or correct the contact method's address";
-        let reason = format!("there is no gateway `{name}`");
-        Outcome::Retry { reason, after: None, todo: Some(todo) }
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let name = message.to.address.split(':').next().unwrap_or_default();
+            let todo = "add [deliver.gateway.NAME] to the server's configuration, or correct the contact method's address";
+            let reason = format!("there is no gateway `{name}`");
+            Outcome::Retry { reason, after: None, todo: Some(todo) }
+        })
     }
 }
 

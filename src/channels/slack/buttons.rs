@@ -7,8 +7,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use data_encoding::HEXLOWER_PERMISSIVE;
+use futures_util::future::BoxFuture;
 use hmac::{Hmac, KeyInit, Mac};
 use pd_base::clock::{SharedClock, within};
 use pd_domain::answer::Choice;
@@ -169,21 +169,24 @@ impl Replies {
 }
 
 /// Receives nothing: this is where the queue is emptied.
-#[async_trait]
 impl Polled for Replies {
     fn name(&self) -> Option<&'static str> {
         None
     }
 
-    async fn next(&self, _: &Awaited<'_>) -> Poll {
-        let mut queue = self.queue.lock().await;
-        if let Some(Some(reply)) = within(&*self.clock, POLL_TIME, queue.recv()).await {
-            self.send(reply).await;
-        }
-        Poll::default()
+    fn next<'a>(&'a self, _: &'a Awaited<'_>) -> BoxFuture<'a, Poll> {
+        Box::pin(async move {
+            let mut queue = self.queue.lock().await;
+            if let Some(Some(reply)) = within(&*self.clock, POLL_TIME, queue.recv()).await {
+                self.send(reply).await;
+            }
+            Poll::default()
+        })
     }
 
-    async fn respond(&self, _: &Received, _: &str) {}
+    fn respond<'a>(&'a self, _: &'a Received, _: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {})
+    }
 }
 
 #[cfg(test)]
@@ -199,7 +202,6 @@ mod tests {
     fn only_slack_can_press_buttons() {
         #[derive(Debug)]
         struct At(i64);
-        #[async_trait]
         impl Clock for At {
             fn now(&self) -> pd_base::time::Timestamp {
                 pd_base::time::Timestamp::from_millis(self.0 * 1000)
@@ -207,7 +209,9 @@ mod tests {
             fn monotonic(&self) -> Duration {
                 Duration::ZERO
             }
-            async fn sleep(&self, _: Duration) {}
+            fn sleep(&self, _: Duration) -> BoxFuture<'_, ()> {
+                Box::pin(async move {})
+            }
         }
         let body = "token=xyzz0WbapA4vBCDEFasx0q6G&team_id=T1DC2JH3J&team_domain=testteamnow&channel_id=G8PSS9T3V\
                     &channel_name=foobar&user_id=U2CERLKJA&user_name=roadrunner&command=%2Fwebhook-collect&text=\

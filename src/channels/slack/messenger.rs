@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::mutex::Mutex;
 use pd_domain::purpose::Purpose;
@@ -104,28 +104,31 @@ impl Messenger {
     }
 }
 
-#[async_trait]
 impl Transport for Messenger {
-    async fn send(&self, message: &Message) -> Outcome {
-        match self.post(message).await {
-            Ok(receipt) => Outcome::Sent { receipt },
-            Err(outcome) => outcome,
-        }
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            match self.post(message).await {
+                Ok(receipt) => Outcome::Sent { receipt },
+                Err(outcome) => outcome,
+            }
+        })
     }
 
-    async fn update(&self, receipt: &str, message: &Message) -> Updated {
-        let Some((conversation, name)) = receipt.split_once(SEPARATOR) else { return Updated::Finally };
-        let place = json!({"channel": conversation, "ts": name});
-        let Err(error) = self.show("chat.update", &place, message).await else { return Updated::Finally };
-        match error.into() {
-            Outcome::Retry { after, todo: None, .. } => Updated::Later { after },
-            Outcome::Unknown { .. } => Updated::Later { after: None },
-            Outcome::Retry { reason, .. } | Outcome::Permanent { reason } => {
-                tracing::warn!(reason, "a message in Slack keeps showing an old state");
-                Updated::Finally
+    fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, Updated> {
+        Box::pin(async move {
+            let Some((conversation, name)) = receipt.split_once(SEPARATOR) else { return Updated::Finally };
+            let place = json!({"channel": conversation, "ts": name});
+            let Err(error) = self.show("chat.update", &place, message).await else { return Updated::Finally };
+            match error.into() {
+                Outcome::Retry { after, todo: None, .. } => Updated::Later { after },
+                Outcome::Unknown { .. } => Updated::Later { after: None },
+                Outcome::Retry { reason, .. } | Outcome::Permanent { reason } => {
+                    tracing::warn!(reason, "a message in Slack keeps showing an old state");
+                    Updated::Finally
+                }
+                Outcome::Sent { .. } => Updated::Finally,
             }
-            Outcome::Sent { .. } => Updated::Finally,
-        }
+        })
     }
 }
 

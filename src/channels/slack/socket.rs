@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use futures_util::{SinkExt as _, StreamExt as _};
 use http::StatusCode;
 use pd_base::clock::{SharedClock, within};
@@ -146,7 +146,6 @@ impl Socket {
     }
 }
 
-#[async_trait]
 impl Polled for Socket {
     fn name(&self) -> Option<&'static str> {
         None
@@ -156,39 +155,43 @@ impl Polled for Socket {
         self.pause.problem()
     }
 
-    async fn next(&self, _: &Awaited<'_>) -> Poll {
-        let mut connection = self.connection.lock().await;
-        connection.envelopes.clear();
-        let before = connection.received;
-        let error = match within(&*self.clock, SILENCE_MAX, self.read(&mut connection)).await {
-            Some(Ok(received)) => return Poll::of(received),
-            Some(Err(error)) => error,
-            // Only pings.
-            None if connection.received > before => return Poll::default(),
-            None => "Slack is silent".to_owned(),
-        };
-        connection.socket = None;
-        // Slack renews connections every few hours, which needs no pause.
-        if std::mem::replace(&mut connection.has_ended, true) {
-            self.pause.after_failure(&error, None).await;
-        }
-        Poll::default()
+    fn next<'a>(&'a self, _: &'a Awaited<'_>) -> BoxFuture<'a, Poll> {
+        Box::pin(async move {
+            let mut connection = self.connection.lock().await;
+            connection.envelopes.clear();
+            let before = connection.received;
+            let error = match within(&*self.clock, SILENCE_MAX, self.read(&mut connection)).await {
+                Some(Ok(received)) => return Poll::of(received),
+                Some(Err(error)) => error,
+                // Only pings.
+                None if connection.received > before => return Poll::default(),
+                None => "Slack is silent".to_owned(),
+            };
+            connection.socket = None;
+            // Slack renews connections every few hours, which needs no pause.
+            if std::mem::replace(&mut connection.has_ended, true) {
+                self.pause.after_failure(&error, None).await;
+            }
+            Poll::default()
+        })
     }
 
-    async fn respond(&self, to: &Received, said: &str) {
-        let Received::Choice { id, .. } = to else { return };
-        let mut connection = self.connection.lock().await;
-        let Some(envelope) = connection.envelopes.remove(id) else { return };
-        // The choice is stored, so Slack may forget it.
-        if let Some(socket) = &mut connection.socket
-            && let Err(error) = socket.send(acknowledgement(&envelope)).await
-        {
-            tracing::warn!(%error, "an answer from Slack could not be confirmed");
-        }
-        drop(connection);
-        if let Some(reply) = Reply::new(&envelope["payload"], said) {
-            self.replies.send(reply).await;
-        }
+    fn respond<'a>(&'a self, to: &'a Received, said: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let Received::Choice { id, .. } = to else { return };
+            let mut connection = self.connection.lock().await;
+            let Some(envelope) = connection.envelopes.remove(id) else { return };
+            // The choice is stored, so Slack may forget it.
+            if let Some(socket) = &mut connection.socket
+                && let Err(error) = socket.send(acknowledgement(&envelope)).await
+            {
+                tracing::warn!(%error, "an answer from Slack could not be confirmed");
+            }
+            drop(connection);
+            if let Some(reply) = Reply::new(&envelope["payload"], said) {
+                self.replies.send(reply).await;
+            }
+        })
     }
 }
 

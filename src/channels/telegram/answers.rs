@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use futures_util::future::join_all;
 use pd_base::time::Timestamp;
 use pd_domain::answer::Choice;
@@ -190,7 +190,6 @@ impl Telegram {
     }
 }
 
-#[async_trait]
 impl Polled for Telegram {
     fn name(&self) -> Option<&'static str> {
         Some("telegram")
@@ -200,52 +199,56 @@ impl Polled for Telegram {
         self.pause.problem()
     }
 
-    async fn next(&self, awaited: &Awaited<'_>) -> Poll {
-        let position = awaited.position.and_then(Position::parse);
-        let offset = position.and_then(|position| position.offset_in(&self.queue, self.clock.now()));
-        let updates = match self.updates(offset).await {
-            Ok(updates) => updates,
-            Err(failure) => {
-                let (reason, todo) = match failure {
-                    Outcome::Retry { reason, todo, .. } => (reason, todo),
-                    Outcome::Permanent { reason }
-                    | Outcome::Unknown { reason }
-                    | Outcome::Sent { receipt: reason } => (reason, None),
-                };
-                self.pause.after_failure(&reason, todo).await;
-                return Poll::failed();
-            }
-        };
-        self.pause.succeeded();
-        let (mut received, mut hints) = (Vec::new(), Vec::new());
-        for update in updates.iter().filter_map(|update| Update::read(update, self.bot)) {
-            match update {
-                Update::Answered(answer) => received.push(answer),
-                Update::Unanswered { writer, hint } => {
-                    if self.hinted.lock().admit(writer, self.clock.monotonic()) {
-                        hints.push(self.give(hint));
+    fn next<'a>(&'a self, awaited: &'a Awaited<'_>) -> BoxFuture<'a, Poll> {
+        Box::pin(async move {
+            let position = awaited.position.and_then(Position::parse);
+            let offset = position.and_then(|position| position.offset_in(&self.queue, self.clock.now()));
+            let updates = match self.updates(offset).await {
+                Ok(updates) => updates,
+                Err(failure) => {
+                    let (reason, todo) = match failure {
+                        Outcome::Retry { reason, todo, .. } => (reason, todo),
+                        Outcome::Permanent { reason }
+                        | Outcome::Unknown { reason }
+                        | Outcome::Sent { receipt: reason } => (reason, None),
+                    };
+                    self.pause.after_failure(&reason, todo).await;
+                    return Poll::failed();
+                }
+            };
+            self.pause.succeeded();
+            let (mut received, mut hints) = (Vec::new(), Vec::new());
+            for update in updates.iter().filter_map(|update| Update::read(update, self.bot)) {
+                match update {
+                    Update::Answered(answer) => received.push(answer),
+                    Update::Unanswered { writer, hint } => {
+                        if self.hinted.lock().admit(writer, self.clock.monotonic()) {
+                            hints.push(self.give(hint));
+                        }
                     }
                 }
             }
-        }
-        // Together, so that answers wait for one request at most.
-        join_all(hints).await;
-        let after = |latest: i64| {
-            Position { queue: &self.queue, offset: latest.saturating_add(1), read_at: self.clock.now() }
-                .text()
-        };
-        let latest = updates.last().and_then(|update| update["update_id"].as_i64());
-        Poll { position: latest.map(after), ..Poll::of(received) }
+            // Together, so that answers wait for one request at most.
+            join_all(hints).await;
+            let after = |latest: i64| {
+                Position { queue: &self.queue, offset: latest.saturating_add(1), read_at: self.clock.now() }
+                    .text()
+            };
+            let latest = updates.last().and_then(|update| update["update_id"].as_i64());
+            Poll { position: latest.map(after), ..Poll::of(received) }
+        })
     }
 
-    async fn respond(&self, to: &Received, said: &str) {
-        if let Received::Choice { id, .. } = to {
-            self.show(id.strip_prefix(ID).unwrap_or(id), said).await;
-        } else if let Received::Text { from, .. } = to
-            && let Some(address) = Address::parse(from)
-        {
-            self.tell(&address, said).await;
-        }
+    fn respond<'a>(&'a self, to: &'a Received, said: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let Received::Choice { id, .. } = to {
+                self.show(id.strip_prefix(ID).unwrap_or(id), said).await;
+            } else if let Received::Text { from, .. } = to
+                && let Some(address) = Address::parse(from)
+            {
+                self.tell(&address, said).await;
+            }
+        })
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::channel::Channel;
@@ -113,7 +113,6 @@ impl Poller {
     }
 }
 
-#[async_trait]
 impl Polled for Poller {
     fn name(&self) -> Option<&'static str> {
         Some(NAME)
@@ -123,35 +122,39 @@ impl Polled for Poller {
         self.pause.problem()
     }
 
-    async fn next(&self, awaited: &Awaited<'_>) -> Poll {
-        let messages = self.wait(awaited).await;
-        let (poll, failure) = match self.texts(awaited.position).await {
-            Ok(mut poll) => {
-                let failure = self.reports(messages, &mut poll).await.err();
-                (poll, failure)
+    fn next<'a>(&'a self, awaited: &'a Awaited<'_>) -> BoxFuture<'a, Poll> {
+        Box::pin(async move {
+            let messages = self.wait(awaited).await;
+            let (poll, failure) = match self.texts(awaited.position).await {
+                Ok(mut poll) => {
+                    let failure = self.reports(messages, &mut poll).await.err();
+                    (poll, failure)
+                }
+                Err(failure) => (Poll::failed(), Some(failure)),
+            };
+            match failure {
+                None => self.pause.succeeded(),
+                // They do not wait for it.
+                Some(_) if !poll.received.is_empty() => {}
+                Some(Outcome::Retry { reason, todo, .. }) => self.pause.after_failure(&reason, todo).await,
+                Some(
+                    Outcome::Permanent { reason }
+                    | Outcome::Unknown { reason }
+                    | Outcome::Sent { receipt: reason },
+                ) => {
+                    self.pause.after_failure(&reason, None).await;
+                }
             }
-            Err(failure) => (Poll::failed(), Some(failure)),
-        };
-        match failure {
-            None => self.pause.succeeded(),
-            // They do not wait for it.
-            Some(_) if !poll.received.is_empty() => {}
-            Some(Outcome::Retry { reason, todo, .. }) => self.pause.after_failure(&reason, todo).await,
-            Some(
-                Outcome::Permanent { reason }
-                | Outcome::Unknown { reason }
-                | Outcome::Sent { receipt: reason },
-            ) => {
-                self.pause.after_failure(&reason, None).await;
-            }
-        }
-        poll
+            poll
+        })
     }
 
-    async fn respond(&self, to: &Received, said: &str) {
-        let (Received::Text { from, .. }, Some(sms)) = (to, &self.sms) else { return };
-        // Nothing follows from its loss: the answer itself was executed.
-        let _unrepeated = sms.write(from, &reply(said), None).await;
+    fn respond<'a>(&'a self, to: &'a Received, said: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let (Received::Text { from, .. }, Some(sms)) = (to, &self.sms) else { return };
+            // Nothing follows from its loss: the answer itself was executed.
+            let _unrepeated = sms.write(from, &reply(said), None).await;
+        })
     }
 }
 

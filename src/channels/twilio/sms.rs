@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
 use super::keys::Keys;
@@ -28,13 +28,14 @@ pub(super) struct Sms {
     pub(super) from: Sender,
 }
 
-#[async_trait]
 impl Transport for Sms {
-    async fn send(&self, message: &Message) -> Outcome {
-        if let Err(refused) = international(&message.to.address) {
-            return refused;
-        }
-        self.write(&message.to.address, &text(message), self.twilio.report_url(message)).await
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            if let Err(refused) = international(&message.to.address) {
+                return refused;
+            }
+            self.write(&message.to.address, &text(message), self.twilio.report_url(message)).await
+        })
     }
 
     fn senders(&self) -> Vec<String> {

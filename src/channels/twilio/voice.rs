@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_domain::event::ellipsis;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 
@@ -25,28 +25,29 @@ pub(super) struct Voice {
     pub(super) from: String,
 }
 
-#[async_trait]
 impl Transport for Voice {
-    async fn send(&self, message: &Message) -> Outcome {
-        if let Err(refused) = international(&message.to.address) {
-            return refused;
-        }
-        let report_url = self.twilio.report_url(message);
-        let script = script(message, report_url.as_deref());
-        let mut form = vec![
-            ("To", message.to.address.as_str()),
-            ("From", self.from.as_str()),
-            ("Twiml", script.as_str()),
-            ("Timeout", RINGING_TIME),
-            ("TimeLimit", CALL_TIME_MAX),
-            // In the background, so that people do not wait for the first word.
-            ("MachineDetection", "Enable"),
-            ("AsyncAmd", "true"),
-        ];
-        if let Some(url) = &report_url {
-            form.extend([("StatusCallback", url.as_str()), ("AsyncAmdStatusCallback", url.as_str())]);
-        }
-        self.twilio.create("Calls.json", &form).await
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            if let Err(refused) = international(&message.to.address) {
+                return refused;
+            }
+            let report_url = self.twilio.report_url(message);
+            let script = script(message, report_url.as_deref());
+            let mut form = vec![
+                ("To", message.to.address.as_str()),
+                ("From", self.from.as_str()),
+                ("Twiml", script.as_str()),
+                ("Timeout", RINGING_TIME),
+                ("TimeLimit", CALL_TIME_MAX),
+                // In the background, so that people do not wait for the first word.
+                ("MachineDetection", "Enable"),
+                ("AsyncAmd", "true"),
+            ];
+            if let Some(url) = &report_url {
+                form.extend([("StatusCallback", url.as_str()), ("AsyncAmdStatusCallback", url.as_str())]);
+            }
+            self.twilio.create("Calls.json", &form).await
+        })
     }
 
     fn senders(&self) -> Vec<String> {

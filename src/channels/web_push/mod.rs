@@ -9,9 +9,9 @@ mod payload;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use futures_util::future::BoxFuture;
 use http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue};
 use pd_base::address::AddressError;
 use pd_domain::channel::Channel;
@@ -127,28 +127,29 @@ impl WebPush {
     }
 }
 
-#[async_trait]
 impl Transport for WebPush {
     fn timeout(&self) -> Duration {
         self.receivers.timeout()
     }
 
-    async fn send(&self, message: &Message) -> Outcome {
-        let Some((endpoint, headers, body)) = self.request(message) else {
-            return permanent("the keys of this subscription cannot be used");
-        };
-        // That is how Edge's service says "too many".
-        let mut is_throttled = false;
-        let explain = |status| {
-            is_throttled = status == StatusCode::NOT_ACCEPTABLE;
-            explain(status)
-        };
-        let complete = |request: RequestBuilder| request.headers(headers);
-        match self.receivers.post_explained(endpoint.as_str(), body, complete, explain).await {
-            Outcome::Permanent { reason } if is_throttled => {
-                Outcome::Retry { reason, after: None, todo: None }
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let Some((endpoint, headers, body)) = self.request(message) else {
+                return permanent("the keys of this subscription cannot be used");
+            };
+            // That is how Edge's service says "too many".
+            let mut is_throttled = false;
+            let explain = |status| {
+                is_throttled = status == StatusCode::NOT_ACCEPTABLE;
+                explain(status)
+            };
+            let complete = |request: RequestBuilder| request.headers(headers);
+            match self.receivers.post_explained(endpoint.as_str(), body, complete, explain).await {
+                Outcome::Permanent { reason } if is_throttled => {
+                    Outcome::Retry { reason, after: None, todo: None }
+                }
+                outcome => outcome,
             }
-            outcome => outcome,
-        }
+        })
     }
 }

@@ -9,7 +9,7 @@ mod signature;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::address;
 use pd_base::clock::SharedClock;
 use pd_domain::channel::Channel;
@@ -58,28 +58,29 @@ impl Webhook {
     }
 }
 
-#[async_trait]
 impl Transport for Webhook {
     fn timeout(&self) -> Duration {
         self.0.timeout()
     }
 
-    async fn send(&self, message: &Message) -> Outcome {
-        let body = match message.about() {
-            [] => event::json(&event::ping(message)),
-            [about] => event::body(message, about),
-            _ => return permanent("a webhook carries exactly one incident, this message several"),
-        };
-        let signature = message.to.secret.as_ref().map(|secret| signature::sign(secret, &body));
-        let complete = |request: reqwest::RequestBuilder| {
-            let headers = message.to.headers.iter();
-            let request = headers.fold(request, |request, (name, value)| request.header(&**name, value));
-            let request = request.header(ID_HEADER, event::message_id(message));
-            match signature {
-                Some(signature) => request.header(signature::HEADER, signature),
-                None => request,
-            }
-        };
-        self.0.post(&message.to.address, body, complete).await
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let body = match message.about() {
+                [] => event::json(&event::ping(message)),
+                [about] => event::body(message, about),
+                _ => return permanent("a webhook carries exactly one incident, this message several"),
+            };
+            let signature = message.to.secret.as_ref().map(|secret| signature::sign(secret, &body));
+            let complete = |request: reqwest::RequestBuilder| {
+                let headers = message.to.headers.iter();
+                let request = headers.fold(request, |request, (name, value)| request.header(&**name, value));
+                let request = request.header(ID_HEADER, event::message_id(message));
+                match signature {
+                    Some(signature) => request.header(signature::HEADER, signature),
+                    None => request,
+                }
+            };
+            self.0.post(&message.to.address, body, complete).await
+        })
     }
 }

@@ -16,6 +16,7 @@ mod writer;
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -58,10 +59,9 @@ pub enum IngestError {
 }
 
 /// Access to a newer state than this process has seen.
-#[async_trait::async_trait]
 pub trait LatestState: Send + Sync + 'static {
     /// The state after all entries that the incidents journal holds now; `None` on timeout.
-    async fn latest(&self) -> Option<Arc<State>>;
+    fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>>;
     /// The slot up to which a door's journal was certainly consumed.
     fn consumed(&self, log: &JournalName) -> Seq;
     /// The progress of the stages in a door's journal.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use pd_base::clock::{Clock, within};
 use pd_domain::event::EventAddress;
@@ -26,16 +26,14 @@ const PER_MESSAGE_MAX: usize = 10;
 const READS: usize = 8;
 
 /// Reads events as they were received.
-#[async_trait]
 pub trait EventSource: Send + Sync + 'static {
     /// The event at this address; `None` if it was deleted.
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, journal::Error>;
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>>;
 }
 
-#[async_trait]
 impl EventSource for RawEvents {
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, journal::Error> {
-        Self::event(self, address).await
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>> {
+        Box::pin(Self::event(self, address))
     }
 }
 

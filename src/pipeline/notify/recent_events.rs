@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::mutex::Mutex;
 use pd_base::recent::Recent;
 use pd_domain::event::EventAddress;
@@ -42,21 +42,22 @@ impl RecentEvents {
     }
 }
 
-#[async_trait]
 impl EventSource for RecentEvents {
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
-        let key = (address.door, address.seq);
-        let entry = self.entry(key);
-        let read = async || {
-            let events = self.stored.entry_events(address).await?;
-            let bytes = events.iter().map(|event| event.body.len()).sum();
-            self.entries.lock().insert(key, Arc::clone(&entry), bytes);
-            Ok::<_, Error>(events)
-        };
-        match entry.get_or_try_init(read).await?.get(address.index as usize) {
-            Some(event) => Ok(Some(event.clone())),
-            // Its entry is truncated, and the archive may have it.
-            None => self.stored.event(address).await,
-        }
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>> {
+        Box::pin(async move {
+            let key = (address.door, address.seq);
+            let entry = self.entry(key);
+            let read = async || {
+                let events = self.stored.entry_events(address).await?;
+                let bytes = events.iter().map(|event| event.body.len()).sum();
+                self.entries.lock().insert(key, Arc::clone(&entry), bytes);
+                Ok::<_, Error>(events)
+            };
+            match entry.get_or_try_init(read).await?.get(address.index as usize) {
+                Some(event) => Ok(Some(event.clone())),
+                // Its entry is truncated, and the archive may have it.
+                None => self.stored.event(address).await,
+            }
+        })
     }
 }

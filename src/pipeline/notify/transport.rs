@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::id::{TeamId, UserId};
@@ -208,10 +208,9 @@ pub enum Outcome {
     Unknown { reason: String },
 }
 
-#[async_trait]
 pub trait Transport: Send + Sync + 'static {
     /// Sends the message once, without retries of its own.
-    async fn send(&self, message: &Message) -> Outcome;
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome>;
 
     /// Maximum time of `send`. After it, the outcome is unknown.
     fn timeout(&self) -> Duration {
@@ -225,8 +224,8 @@ pub trait Transport: Send + Sync + 'static {
 
     /// Shows in a message that was sent how its incidents stand now, if the channel's row has `updates`. It gets the
     /// provider's name for the message, and the same message about the latest state. Can be repeated.
-    async fn update(&self, _receipt: &str, _message: &Message) -> Updated {
-        Updated::Finally
+    fn update<'a>(&'a self, _receipt: &'a str, _message: &'a Message) -> BoxFuture<'a, Updated> {
+        Box::pin(async move { Updated::Finally })
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use futures_util::future::try_join_all;
 use pd_base::time::Timestamp;
 use pd_domain::id::{IncidentNumber, UserId};
@@ -108,7 +108,6 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Archiving<I, N> {
     }
 }
 
-#[async_trait]
 impl<I: Stage<State = State, Input = Input>, N: Stage> Job for Archiving<I, N> {
     fn name(&self) -> &'static str {
         "archiving"
@@ -118,34 +117,36 @@ impl<I: Stage<State = State, Input = Input>, N: Stage> Job for Archiving<I, N> {
         self.deps.settings.every
     }
 
-    async fn round(&mut self, pace: &mut Pace) -> Result<(), Error> {
-        let state = Arc::clone(&self.deps.incidents.replica.borrow().state);
-        if self.stage_is_behind(&state) {
-            pace.waits_for("the incidents stage to remove archived incidents");
-            return Ok(());
-        }
-        let before = self.deps.world.clock.now().minus(self.deps.settings.incidents);
-        let mut due = state
-            .to_archive
-            .iter()
-            .take_while(|(at, _)| *at <= before)
-            .filter_map(|(_, n)| state.incidents.get(n));
-        loop {
-            let batches: Vec<Vec<_>> = (0..pace.concurrency())
-                .map(|_| due.by_ref().take(BATCH).collect())
-                .take_while(|batch: &Vec<_>| !batch.is_empty())
-                .collect();
-            if batches.is_empty() {
+    fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let state = Arc::clone(&self.deps.incidents.replica.borrow().state);
+            if self.stage_is_behind(&state) {
+                pace.waits_for("the incidents stage to remove archived incidents");
                 return Ok(());
             }
-            try_join_all(batches.iter().map(|batch| self.put(&state, batch, pace.clone()))).await?;
-            for incident in batches.into_iter().flatten() {
-                if !self.report_archived(incident)? {
-                    pace.waits_for("the incidents stage, which is behind");
+            let before = self.deps.world.clock.now().minus(self.deps.settings.incidents);
+            let mut due = state
+                .to_archive
+                .iter()
+                .take_while(|(at, _)| *at <= before)
+                .filter_map(|(_, n)| state.incidents.get(n));
+            loop {
+                let batches: Vec<Vec<_>> = (0..pace.concurrency())
+                    .map(|_| due.by_ref().take(BATCH).collect())
+                    .take_while(|batch: &Vec<_>| !batch.is_empty())
+                    .collect();
+                if batches.is_empty() {
                     return Ok(());
                 }
+                try_join_all(batches.iter().map(|batch| self.put(&state, batch, pace.clone()))).await?;
+                for incident in batches.into_iter().flatten() {
+                    if !self.report_archived(incident)? {
+                        pace.waits_for("the incidents stage, which is behind");
+                        return Ok(());
+                    }
+                }
             }
-        }
+        })
     }
 }
 

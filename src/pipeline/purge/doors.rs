@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_domain::event::EventAddress;
@@ -186,7 +186,6 @@ impl<I: Stage<State = State>, N: Stage> Doors<I, N> {
     }
 }
 
-#[async_trait]
 impl<I: Stage<State = State>, N: Stage> Job for Doors<I, N> {
     fn name(&self) -> &'static str {
         "doors"
@@ -196,23 +195,25 @@ impl<I: Stage<State = State>, N: Stage> Job for Doors<I, N> {
         self.deps.settings.every
     }
 
-    async fn round(&mut self, pace: &mut Pace) -> Result<(), Error> {
-        // Cursors and references are of one replica: no later fact can refer to entries below these cursors.
-        let replica = self.deps.incidents.replica.borrow().clone();
-        let logs = pace.step(async { Ok(self.journal().journals().await?) }).await?;
-        let mut removals = BTreeMap::new();
-        for log in &logs {
-            if log.is_door_index() {
-                let keep = Retention::new(&self.deps.settings, self.deps.world.clock.now());
-                let floor = truncation::removable_below(replica.cursors.get(log));
-                truncation::truncate(self.journal(), log, floor, keep, pace).await?;
-            } else if let Some((door, kind)) = log.door()
-                && let Some(removal) = self.clean_up(&replica, log, (door, kind), pace).await?
-            {
-                removals.insert(door, removal);
+    fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            // Cursors and references are of one replica: no later fact can refer to entries below these cursors.
+            let replica = self.deps.incidents.replica.borrow().clone();
+            let logs = pace.step(async { Ok(self.journal().journals().await?) }).await?;
+            let mut removals = BTreeMap::new();
+            for log in &logs {
+                if log.is_door_index() {
+                    let keep = Retention::new(&self.deps.settings, self.deps.world.clock.now());
+                    let floor = truncation::removable_below(replica.cursors.get(log));
+                    truncation::truncate(self.journal(), log, floor, keep, pace).await?;
+                } else if let Some((door, kind)) = log.door()
+                    && let Some(removal) = self.clean_up(&replica, log, (door, kind), pace).await?
+                {
+                    removals.insert(door, removal);
+                }
             }
-        }
-        self.remove(&replica, removals, pace).await?;
-        self.close_silent(&replica.state, pace).await
+            self.remove(&replica, removals, pace).await?;
+            self.close_silent(&replica.state, pace).await
+        })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 
 use super::Deps;
 use crate::pacer::{Error, Job, Pace};
@@ -15,7 +15,6 @@ pub(super) struct Expiry<I: Stage, N: Stage> {
     pub(super) deps: Deps<I, N>,
 }
 
-#[async_trait]
 impl<I: Stage, N: Stage> Job for Expiry<I, N> {
     fn name(&self) -> &'static str {
         "archive expiry"
@@ -26,10 +25,12 @@ impl<I: Stage, N: Stage> Job for Expiry<I, N> {
         self.deps.settings.expiry_every
     }
 
-    async fn round(&mut self, pace: &mut Pace) -> Result<(), Error> {
-        let Deps { world, archive, settings, .. } = &self.deps;
-        let before = world.clock.now().minus(settings.archive);
-        while pace.step(async { Ok(archive.expire(before, BATCH).await?) }).await? > 0 {}
-        Ok(())
+    fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let Deps { world, archive, settings, .. } = &self.deps;
+            let before = world.clock.now().minus(settings.archive);
+            while pace.step(async { Ok(archive.expire(before, BATCH).await?) }).await? > 0 {}
+            Ok(())
+        })
     }
 }

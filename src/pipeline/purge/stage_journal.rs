@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::mutants::{self, Mutant};
 use pd_store::journal::{self, JournalName, JournalStore, Seq, Snapshot};
@@ -184,7 +184,6 @@ impl<S: Stage> StageJournal<S> {
     }
 }
 
-#[async_trait]
 impl<S: Stage> Job for StageJournal<S> {
     fn name(&self) -> &'static str {
         self.name
@@ -194,27 +193,29 @@ impl<S: Stage> Job for StageJournal<S> {
         self.settings.every
     }
 
-    async fn round(&mut self, pace: &mut Pace) -> Result<(), Error> {
-        let sealed = pace.step(async { Ok(self.journal.snapshots(&self.log).await?) }).await?;
-        if self.stage.status.borrow().stopped {
-            pace.waits_for("its stage, which has stopped");
-            return Ok(());
-        }
-        self.compare(&sealed, pace).await?;
-        let mut whole = self.intact_snapshots(&sealed, pace).await?;
-        let taken = self.take_if_due(&sealed, whole.first(), pace).await?;
-        let is_new = taken.is_some();
-        whole.splice(0..0, taken);
-        let Some(older) = whole.get(KEPT - 1).map(|snapshot| snapshot.at) else { return Ok(()) };
-        // After a new one, parts of interrupted attempts are dropped, too: no list shows them.
-        if is_new || sealed.iter().any(|snapshot| snapshot.at < older) {
-            pace.step(async { Ok(self.journal.drop_snapshots(&self.log, older).await?) }).await?;
-        }
-        // The entry before a snapshot stays: it proves to whoever loads the snapshot that the journal is the same.
-        let read = truncation::removable_below((self.consumer)().as_ref());
-        let read = if mutants::is(Mutant::OtherStageForgotten) { older } else { read };
-        let floor = read.min(Seq(older.0.saturating_sub(1)));
-        let keep = Retention::new(&self.settings, self.clock.now());
-        truncation::truncate(&*self.journal, &self.log, floor, keep, pace).await
+    fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let sealed = pace.step(async { Ok(self.journal.snapshots(&self.log).await?) }).await?;
+            if self.stage.status.borrow().stopped {
+                pace.waits_for("its stage, which has stopped");
+                return Ok(());
+            }
+            self.compare(&sealed, pace).await?;
+            let mut whole = self.intact_snapshots(&sealed, pace).await?;
+            let taken = self.take_if_due(&sealed, whole.first(), pace).await?;
+            let is_new = taken.is_some();
+            whole.splice(0..0, taken);
+            let Some(older) = whole.get(KEPT - 1).map(|snapshot| snapshot.at) else { return Ok(()) };
+            // After a new one, parts of interrupted attempts are dropped, too: no list shows them.
+            if is_new || sealed.iter().any(|snapshot| snapshot.at < older) {
+                pace.step(async { Ok(self.journal.drop_snapshots(&self.log, older).await?) }).await?;
+            }
+            // The entry before a snapshot stays: it proves to whoever loads the snapshot that the journal is the same.
+            let read = truncation::removable_below((self.consumer)().as_ref());
+            let read = if mutants::is(Mutant::OtherStageForgotten) { older } else { read };
+            let floor = read.min(Seq(older.0.saturating_sub(1)));
+            let keep = Retention::new(&self.settings, self.clock.now());
+            truncation::truncate(&*self.journal, &self.log, floor, keep, pace).await
+        })
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use http::StatusCode;
 use pd_base::clock::within;
 use pd_base::mutex::Mutex;
@@ -29,10 +29,14 @@ const PARSING_MAX: usize = 2;
 const PARSING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Executes replies to pages.
-#[async_trait]
 pub trait Replies: Send + Sync {
     /// A repetition with the same `id` does nothing.
-    async fn answer(&self, token: &str, text: &str, id: Option<&str>) -> Result<(), RejectReason>;
+    fn answer<'a>(
+        &'a self,
+        token: &'a str,
+        text: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<(), RejectReason>>;
 }
 
 pub(super) struct Limits {

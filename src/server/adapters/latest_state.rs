@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, within};
 use pd_domain::incidents::state::State;
 use pd_pipeline::incidents::Incidents;
@@ -28,17 +28,19 @@ pub(crate) struct LocalReplicas {
     pub(crate) started: CancellationToken,
 }
 
-#[async_trait]
 impl LatestState for LocalReplicas {
-    async fn latest(&self) -> Option<Arc<State>> {
-        // However long the start takes, it is no reason to accept an unknown key.
-        self.started.cancelled().await;
-        let end = self.journal.extent(&JournalName::incidents()).await.ok()?.next;
-        self.wakeup.wake(WakeReason::ThisStage);
-        let mut replica = self.incidents.replica.clone();
-        let caught_up =
-            within(&*self.clock, CATCH_UP_TIMEOUT, replica.wait_for(|replica| replica.next >= end)).await?;
-        caught_up.ok().map(|replica| Arc::clone(&replica.state))
+    fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>> {
+        Box::pin(async move {
+            // However long the start takes, it is no reason to accept an unknown key.
+            self.started.cancelled().await;
+            let end = self.journal.extent(&JournalName::incidents()).await.ok()?.next;
+            self.wakeup.wake(WakeReason::ThisStage);
+            let mut replica = self.incidents.replica.clone();
+            let caught_up =
+                within(&*self.clock, CATCH_UP_TIMEOUT, replica.wait_for(|replica| replica.next >= end))
+                    .await?;
+            caught_up.ok().map(|replica| Arc::clone(&replica.state))
+        })
     }
 
     fn consumed(&self, log: &JournalName) -> Seq {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_api::deps as api;
 use pd_base::clock::SharedClock;
 use pd_channels::email::{Email, RelayStatus};
@@ -26,23 +26,24 @@ impl MailRelays {
     }
 }
 
-#[async_trait]
 impl api::MailRelays for MailRelays {
     fn statuses(&self) -> Vec<MailRelay> {
         self.email.as_ref().map(|email| to_wire(email.relay_statuses())).unwrap_or_default()
     }
 
-    async fn test(&self) -> Vec<MailRelay> {
-        let Some(email) = &self.email else { return Vec::new() };
-        let mut last = self.last.lock().await;
-        if let Some((at, relays)) = &*last
-            && self.clock.monotonic().saturating_sub(*at) < AGAIN
-        {
-            return relays.clone();
-        }
-        let relays = to_wire(email.probe().await);
-        *last = Some((self.clock.monotonic(), relays.clone()));
-        relays
+    fn test(&self) -> BoxFuture<'_, Vec<MailRelay>> {
+        Box::pin(async move {
+            let Some(email) = &self.email else { return Vec::new() };
+            let mut last = self.last.lock().await;
+            if let Some((at, relays)) = &*last
+                && self.clock.monotonic().saturating_sub(*at) < AGAIN
+            {
+                return relays.clone();
+            }
+            let relays = to_wire(email.probe().await);
+            *last = Some((self.clock.monotonic(), relays.clone()));
+            relays
+        })
     }
 }
 

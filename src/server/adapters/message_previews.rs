@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_api::deps as api;
 use pd_channels::Transports;
 use pd_channels::preview::Preview;
@@ -45,17 +45,18 @@ pub(crate) fn create(
     Arc::new(MessagePreviews { previewer, transports: Arc::clone(transports) })
 }
 
-#[async_trait]
 impl api::MessagePreviews for MessagePreviews {
-    async fn preview(
-        &self,
-        state: &State,
+    fn preview<'a>(
+        &'a self,
+        state: &'a State,
         user: UserId,
-        incident: &Arc<Incident>,
+        incident: &'a Arc<Incident>,
         channel: Channel,
-    ) -> Option<MessagePreview> {
-        let message = self.previewer.message(state, user, incident, channel).await?;
-        let Preview { subject, text, body } = self.transports.preview(channel, &message);
-        Some(MessagePreview { channel: channel.name().to_owned(), subject, text, body })
+    ) -> BoxFuture<'a, Option<MessagePreview>> {
+        Box::pin(async move {
+            let message = self.previewer.message(state, user, incident, channel).await?;
+            let Preview { subject, text, body } = self.transports.preview(channel, &message);
+            Some(MessagePreview { channel: channel.name().to_owned(), subject, text, body })
+        })
     }
 }

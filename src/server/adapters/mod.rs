@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_api::deps as api;
 use pd_domain::command::{Actor, CommandResult, Operation};
 use pd_domain::event::EventAddress;
@@ -25,10 +25,9 @@ use tokio::sync::watch;
 
 pub(super) struct RawEventSource(pub(super) RawEvents);
 
-#[async_trait]
 impl api::EventSource for RawEventSource {
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, journal::Error> {
-        self.0.event(address).await
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>> {
+        Box::pin(self.0.event(address))
     }
 }
 
@@ -51,22 +50,21 @@ fn drill_error(refused: drill::run::DrillError) -> api::DrillRequestError {
     }
 }
 
-#[async_trait]
 impl api::Drills for DrillService {
     fn all(&self) -> Vec<Drill> {
         self.0.all().to_vec()
     }
 
-    async fn kinds(&self) -> Result<Vec<DrillKind>, api::DrillRequestError> {
-        self.0.kinds().await.map_err(drill_error)
+    fn kinds(&self) -> BoxFuture<'_, Result<Vec<DrillKind>, api::DrillRequestError>> {
+        Box::pin(async move { self.0.kinds().await.map_err(drill_error) })
     }
 
-    async fn start(&self, new: NewDrill) -> Result<Drill, api::DrillRequestError> {
-        self.0.start(new).await.map_err(drill_error)
+    fn start(&self, new: NewDrill) -> BoxFuture<'_, Result<Drill, api::DrillRequestError>> {
+        Box::pin(async move { self.0.start(new).await.map_err(drill_error) })
     }
 
-    async fn stop(&self, id: String) -> Result<Drill, api::DrillRequestError> {
-        self.0.stop(id).await.map_err(drill_error)
+    fn stop(&self, id: String) -> BoxFuture<'_, Result<Drill, api::DrillRequestError>> {
+        Box::pin(async move { self.0.stop(id).await.map_err(drill_error) })
     }
 }
 
@@ -75,28 +73,29 @@ pub(super) struct CommandSubmitter {
     pub(super) keyring: Arc<Keyring>,
 }
 
-#[async_trait]
 impl api::Commands for CommandSubmitter {
-    async fn submit(
+    fn submit(
         &self,
         actor: Actor,
         idempotency_key: Option<Arc<str>>,
         mut ask: Operation,
-    ) -> Result<CommandResult, api::SubmitError> {
-        for text in ask.texts_mut() {
-            if let Cow::Owned(cleared) = self.keyring.without_tokens(text) {
-                *text = cleared.into();
+    ) -> BoxFuture<'_, Result<CommandResult, api::SubmitError>> {
+        Box::pin(async move {
+            for text in ask.texts_mut() {
+                if let Cow::Owned(cleared) = self.keyring.without_tokens(text) {
+                    *text = cleared.into();
+                }
             }
-        }
-        let retry_after = || Duration::from_secs(self.intake.retry_after());
-        self.intake.submit(actor, idempotency_key, ask).await.map_err(|error| match error {
-            SubmitError::Pending { id } => api::SubmitError::Pending { id },
-            SubmitError::Refused(IngestError::Overloaded) => {
-                api::SubmitError::Overloaded { retry_after: retry_after() }
-            }
-            SubmitError::Refused(refused) => {
-                api::SubmitError::Unavailable { reason: refused.to_string(), retry_after: retry_after() }
-            }
+            let retry_after = || Duration::from_secs(self.intake.retry_after());
+            self.intake.submit(actor, idempotency_key, ask).await.map_err(|error| match error {
+                SubmitError::Pending { id } => api::SubmitError::Pending { id },
+                SubmitError::Refused(IngestError::Overloaded) => {
+                    api::SubmitError::Overloaded { retry_after: retry_after() }
+                }
+                SubmitError::Refused(refused) => {
+                    api::SubmitError::Unavailable { reason: refused.to_string(), retry_after: retry_after() }
+                }
+            })
         })
     }
 }

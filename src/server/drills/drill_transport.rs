@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_domain::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Outcome, Transport};
 use tokio::sync::watch;
@@ -28,24 +28,25 @@ pub(crate) fn wrap(
     providers.into_iter().map(wrap).collect()
 }
 
-#[async_trait]
 impl Transport for DrillTransport {
     fn timeout(&self) -> Duration {
         self.provider.timeout()
     }
 
-    async fn send(&self, message: &Message) -> Outcome {
-        if *self.down.borrow() == Some(self.channel) {
-            // Nothing has left the process, so it was certainly not delivered.
-            return Outcome::Retry {
-                after: None,
-                reason: "a drill treats the provider as down".into(),
-                todo: None,
-            };
-        }
-        if self.channel.spec().canary == Some(message.to.address.as_str()) {
-            return Outcome::Sent { receipt: "a canary, seen by the drill".into() };
-        }
-        self.provider.send(message).await
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            if *self.down.borrow() == Some(self.channel) {
+                // Nothing has left the process, so it was certainly not delivered.
+                return Outcome::Retry {
+                    after: None,
+                    reason: "a drill treats the provider as down".into(),
+                    todo: None,
+                };
+            }
+            if self.channel.spec().canary == Some(message.to.address.as_str()) {
+                return Outcome::Sent { receipt: "a canary, seen by the drill".into() };
+            }
+            self.provider.send(message).await
+        })
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_api::TokenUses;
 use pd_api::deps::ActivityRecorder;
 use pd_base::clock::{SharedClock, within};
@@ -47,13 +47,14 @@ pub(crate) struct Handle {
     clock: SharedClock,
 }
 
-#[async_trait]
 impl ActivityRecorder for Handle {
-    async fn catch_up(&self) {
-        let (done, recorded) = oneshot::channel();
-        if self.requests.try_send(done).is_ok() {
-            within(&*self.clock, CATCH_UP_TIMEOUT, recorded).await;
-        }
+    fn catch_up(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let (done, recorded) = oneshot::channel();
+            if self.requests.try_send(done).is_ok() {
+                within(&*self.clock, CATCH_UP_TIMEOUT, recorded).await;
+            }
+        })
     }
 }
 

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_pipeline::overload::Latency;
 use pd_store::journal::{
@@ -114,67 +114,89 @@ impl TimedJournal {
     }
 }
 
-#[async_trait]
 impl JournalStore for TimedJournal {
-    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
-        let began = self.appends.clock.monotonic();
-        self.appends.injected.delay(&self.appends.clock).await;
-        let appended = match self.store() {
-            Ok(store) => store.append(log, at, entry).await,
-            Err(error) => Err(error),
-        };
-        self.appends.record(self.name, began, appended.is_ok());
-        appended
+    fn append<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        entry: Entry,
+    ) -> BoxFuture<'a, Result<AppendResult, Error>> {
+        Box::pin(async move {
+            let began = self.appends.clock.monotonic();
+            self.appends.injected.delay(&self.appends.clock).await;
+            let appended = match self.store() {
+                Ok(store) => store.append(log, at, entry).await,
+                Err(error) => Err(error),
+            };
+            self.appends.record(self.name, began, appended.is_ok());
+            appended
+        })
     }
 
-    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
-        self.appends.injected.delay(&self.appends.clock).await;
-        self.store()?.read(log, from, bytes_max).await
+    fn read<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>> {
+        Box::pin(async move {
+            self.appends.injected.delay(&self.appends.clock).await;
+            self.store()?.read(log, from, bytes_max).await
+        })
     }
 
-    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
-        self.store()?.extent(log).await
+    fn extent<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Extent, Error>> {
+        Box::pin(async move { self.store()?.extent(log).await })
     }
 
-    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
-        self.store()?.journals().await
+    fn journals(&self) -> BoxFuture<'_, Result<Vec<JournalName>, Error>> {
+        Box::pin(async move { self.store()?.journals().await })
     }
 
-    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
-        self.store()?.truncate(log, below).await
+    fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move { self.store()?.truncate(log, below).await })
     }
 
-    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
-        self.store()?.close(log).await
+    fn close<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move { self.store()?.close(log).await })
     }
 
-    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
-        self.store()?.drop_closed(log).await
+    fn drop_closed<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.store()?.drop_closed(log).await })
     }
 
-    async fn put_snapshot_part(
-        &self,
-        log: &JournalName,
+    fn put_snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
         at: Seq,
         part: u32,
         bytes: Bytes,
-    ) -> Result<(), Error> {
-        self.store()?.put_snapshot_part(log, at, part, bytes).await
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.store()?.put_snapshot_part(log, at, part, bytes).await })
     }
 
-    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
-        self.store()?.seal_snapshot(log, snapshot).await
+    fn seal_snapshot<'a>(
+        &'a self,
+        log: &'a JournalName,
+        snapshot: Snapshot,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.store()?.seal_snapshot(log, snapshot).await })
     }
 
-    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
-        self.store()?.snapshots(log).await
+    fn snapshots<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Vec<Snapshot>, Error>> {
+        Box::pin(async move { self.store()?.snapshots(log).await })
     }
 
-    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
-        self.store()?.snapshot_part(log, at, part).await
+    fn snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        part: u32,
+    ) -> BoxFuture<'a, Result<Option<Bytes>, Error>> {
+        Box::pin(async move { self.store()?.snapshot_part(log, at, part).await })
     }
 
-    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
-        self.store()?.drop_snapshots(log, below).await
+    fn drop_snapshots<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.store()?.drop_snapshots(log, below).await })
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
@@ -102,41 +102,52 @@ pub(crate) async fn open_with_retries<T, F>(
     }
 }
 
-#[async_trait]
 impl Archive for LazyArchive {
-    async fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> Result<(), Error> {
-        self.store()?.put(incidents).await
+    fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move { self.store()?.put(incidents).await })
     }
 
-    async fn get(&self, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error> {
-        self.store()?.get(number).await
+    fn get(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
+        Box::pin(async move { self.store()?.get(number).await })
     }
 
-    async fn by_key(&self, key: &DedupKey, max: usize) -> Result<Vec<IncidentNumber>, Error> {
-        self.store()?.by_key(key, max).await
+    fn by_key<'a>(
+        &'a self,
+        key: &'a DedupKey,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>> {
+        Box::pin(async move { self.store()?.by_key(key, max).await })
     }
 
-    async fn rows(&self, filter: &Filter, sort: Sort, max: usize) -> Result<Vec<Row>, Error> {
-        self.store()?.rows(filter, sort, max).await
+    fn rows<'a>(
+        &'a self,
+        filter: &'a Filter,
+        sort: Sort,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<Row>, Error>> {
+        Box::pin(async move { self.store()?.rows(filter, sort, max).await })
     }
 
-    async fn latest(&self, services: &[ServiceId]) -> Result<BTreeMap<ServiceId, Timestamp>, Error> {
-        self.store()?.latest(services).await
+    fn latest<'a>(
+        &'a self,
+        services: &'a [ServiceId],
+    ) -> BoxFuture<'a, Result<BTreeMap<ServiceId, Timestamp>, Error>> {
+        Box::pin(async move { self.store()?.latest(services).await })
     }
 
-    async fn count(&self, filter: &Filter) -> Result<u64, Error> {
-        self.store()?.count(filter).await
+    fn count<'a>(&'a self, filter: &'a Filter) -> BoxFuture<'a, Result<u64, Error>> {
+        Box::pin(async move { self.store()?.count(filter).await })
     }
 
-    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
-        self.store()?.put_events(events).await
+    fn put_events(&self, events: Vec<StoredEvent>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move { self.store()?.put_events(events).await })
     }
 
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
-        self.store()?.event(address).await
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>> {
+        Box::pin(async move { self.store()?.event(address).await })
     }
 
-    async fn expire(&self, before: Timestamp, max: usize) -> Result<u64, Error> {
-        self.store()?.expire(before, max).await
+    fn expire(&self, before: Timestamp, max: usize) -> BoxFuture<'_, Result<u64, Error>> {
+        Box::pin(async move { self.store()?.expire(before, max).await })
     }
 }

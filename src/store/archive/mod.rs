@@ -9,7 +9,7 @@ pub(crate) mod query;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, EventAddress};
 use pd_domain::id::{IncidentNumber, ServiceId, UserId};
@@ -35,31 +35,42 @@ pub struct Filter {
 }
 
 /// A store of closed incidents and of events.
-#[async_trait]
 pub trait Archive: Send + Sync + 'static {
     /// Stores these incidents; of two with the same number the one with the higher revision stays. Durable when it
     /// returns.
-    async fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> Result<(), Error>;
+    fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> BoxFuture<'_, Result<(), Error>>;
 
-    async fn get(&self, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error>;
+    fn get(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>>;
 
     /// Incidents with this incident key or dedup key of an alert, newest first, at most `max`.
-    async fn by_key(&self, key: &DedupKey, max: usize) -> Result<Vec<IncidentNumber>, Error>;
+    fn by_key<'a>(
+        &'a self,
+        key: &'a DedupKey,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>>;
 
     /// The first `max` rows of the list that `filter` and `sort` describe.
-    async fn rows(&self, filter: &Filter, sort: Sort, max: usize) -> Result<Vec<Row>, Error>;
+    fn rows<'a>(
+        &'a self,
+        filter: &'a Filter,
+        sort: Sort,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<Row>, Error>>;
 
     /// When the latest incident of each service was created; a service without one is left out.
-    async fn latest(&self, services: &[ServiceId]) -> Result<BTreeMap<ServiceId, Timestamp>, Error>;
+    fn latest<'a>(
+        &'a self,
+        services: &'a [ServiceId],
+    ) -> BoxFuture<'a, Result<BTreeMap<ServiceId, Timestamp>, Error>>;
 
-    async fn count(&self, filter: &Filter) -> Result<u64, Error>;
+    fn count<'a>(&'a self, filter: &'a Filter) -> BoxFuture<'a, Result<u64, Error>>;
 
     /// Stores these events. Durable when it returns.
-    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error>;
+    fn put_events(&self, events: Vec<StoredEvent>) -> BoxFuture<'_, Result<(), Error>>;
 
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error>;
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>>;
 
     /// Removes incidents that were resolved before `before`, and events that were accepted before it, at most `max` of
     /// each, oldest first. Returns how many were removed; 0: none remain.
-    async fn expire(&self, before: Timestamp, max: usize) -> Result<u64, Error>;
+    fn expire(&self, before: Timestamp, max: usize) -> BoxFuture<'_, Result<u64, Error>>;
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use pd_domain::event::{DedupKey, EventAddress};
 use pd_domain::id::IncidentNumber;
@@ -99,110 +99,147 @@ fn stored(key: &DedupKey) -> String {
     format!("={key}")
 }
 
-#[async_trait]
 impl ArchiveTables for CassandraArchiveTables {
-    async fn put_documents(&self, put: Uuid, documents: &[(&Facets, &ClosedIncident)]) -> Result<(), Error> {
-        let writing = for_each((0..documents.len()).collect(), |at| async move {
-            let (facets, closed) = documents[at];
-            let (number, body) = (facets.number.get().cast_signed(), pack_document(closed)?);
-            for key in &facets.keys {
-                self.store.write(&self.put_key, (stored(key), number, put)).await?;
-            }
-            Ok(self.store.write(&self.put, (put, number, body)).await.map(drop)?)
-        });
-        writing.await.map(drop)
+    fn put_documents<'a>(
+        &'a self,
+        put: Uuid,
+        documents: &'a [(&'a Facets, &'a ClosedIncident)],
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let writing = for_each((0..documents.len()).collect(), |at| async move {
+                let (facets, closed) = documents[at];
+                let (number, body) = (facets.number.get().cast_signed(), pack_document(closed)?);
+                for key in &facets.keys {
+                    self.store.write(&self.put_key, (stored(key), number, put)).await?;
+                }
+                Ok(self.store.write(&self.put, (put, number, body)).await.map(drop)?)
+            });
+            writing.await.map(drop)
+        })
     }
 
-    async fn document(&self, (put, number): DocumentKey) -> Result<Option<ClosedIncident>, Error> {
-        let answer = self.store.read(&self.get, (put, number.get().cast_signed())).await?;
-        answer.first::<(Vec<u8>,)>()?.map(|(body,)| unpack_document(number, &body)).transpose()
+    fn document(&self, (put, number): DocumentKey) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
+        Box::pin(async move {
+            let answer = self.store.read(&self.get, (put, number.get().cast_signed())).await?;
+            answer.first::<(Vec<u8>,)>()?.map(|(body,)| unpack_document(number, &body)).transpose()
+        })
     }
 
-    async fn delete_documents(&self, keys: Vec<DocumentKey>) -> Result<(), Error> {
-        let deleting = for_each(keys, |(put, number)| async move {
-            let Some(closed) = self.document((put, number)).await? else { return Ok(()) };
-            let number = number.get().cast_signed();
-            for key in Facets::of(&closed)?.keys {
-                self.store.write(&self.delete_key, (stored(&key), number, put)).await?;
-            }
-            Ok(self.store.write(&self.delete, (put, number)).await.map(drop)?)
-        });
-        deleting.await.map(drop)
+    fn delete_documents(&self, keys: Vec<DocumentKey>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let deleting = for_each(keys, |(put, number)| async move {
+                let Some(closed) = self.document((put, number)).await? else { return Ok(()) };
+                let number = number.get().cast_signed();
+                for key in Facets::of(&closed)?.keys {
+                    self.store.write(&self.delete_key, (stored(&key), number, put)).await?;
+                }
+                Ok(self.store.write(&self.delete, (put, number)).await.map(drop)?)
+            });
+            deleting.await.map(drop)
+        })
     }
 
-    async fn keyed(
-        &self,
-        key: &DedupKey,
+    fn keyed<'a>(
+        &'a self,
+        key: &'a DedupKey,
         max: usize,
-        is_current: &(dyn Fn(DocumentKey) -> bool + Sync),
-    ) -> Result<Vec<IncidentNumber>, Error> {
-        let (mut found, mut page) = (Vec::new(), PagingState::start());
-        loop {
-            let (answer, state) = self.store.page(&self.keyed, (stored(key),), KEYED_PAGE, page).await?;
-            for (number, put) in answer.rows::<(i64, Uuid)>()? {
-                if found.len() >= max {
-                    return Ok(found);
+        is_current: &'a (dyn Fn(DocumentKey) -> bool + Sync),
+    ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>> {
+        Box::pin(async move {
+            let (mut found, mut page) = (Vec::new(), PagingState::start());
+            loop {
+                let (answer, state) = self.store.page(&self.keyed, (stored(key),), KEYED_PAGE, page).await?;
+                for (number, put) in answer.rows::<(i64, Uuid)>()? {
+                    if found.len() >= max {
+                        return Ok(found);
+                    }
+                    let number = IncidentNumber::new(number.cast_unsigned());
+                    if is_current((put, number)) {
+                        found.push(number);
+                    }
                 }
-                let number = IncidentNumber::new(number.cast_unsigned());
-                if is_current((put, number)) {
-                    found.push(number);
+                match state.into_paging_control_flow() {
+                    ControlFlow::Break(()) => return Ok(found),
+                    ControlFlow::Continue(next) => page = next,
                 }
             }
-            match state.into_paging_control_flow() {
-                ControlFlow::Break(()) => return Ok(found),
-                ControlFlow::Continue(next) => page = next,
-            }
-        }
+        })
     }
 
-    async fn stored_events(&self, entries: BTreeSet<(Uuid, u64)>) -> Result<BTreeSet<EventAddress>, Error> {
-        let looking = for_each(entries.into_iter().collect(), |(door, seq)| async move {
-            let asked = (self.namespace.0, door, seq.cast_signed());
-            let rows: Vec<(i32,)> = self.store.read(&self.items, asked).await?.rows()?;
-            Ok(rows.into_iter().map(move |(item,)| EventAddress { door, seq, index: item.cast_unsigned() }))
-        });
-        Ok(looking.await?.into_iter().flatten().collect())
+    fn stored_events(
+        &self,
+        entries: BTreeSet<(Uuid, u64)>,
+    ) -> BoxFuture<'_, Result<BTreeSet<EventAddress>, Error>> {
+        Box::pin(async move {
+            let looking = for_each(entries.into_iter().collect(), |(door, seq)| async move {
+                let asked = (self.namespace.0, door, seq.cast_signed());
+                let rows: Vec<(i32,)> = self.store.read(&self.items, asked).await?.rows()?;
+                Ok(rows.into_iter().map(move |(item,)| EventAddress {
+                    door,
+                    seq,
+                    index: item.cast_unsigned(),
+                }))
+            });
+            Ok(looking.await?.into_iter().flatten().collect())
+        })
     }
 
-    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
-        let writing = for_each(events, |event| async move {
-            let EventPosition { accepted_at, door, seq, item } = event_position(&event);
-            // The day first: an event that its day does not list would never expire.
-            let listed = (self.namespace.0, day(accepted_at), accepted_at, door, seq, item);
-            self.store.write(&self.put_day, listed).await?;
-            let row = (self.namespace.0, door, seq, item, accepted_at, pack(event.body.as_bytes()));
-            Ok(self.store.write(&self.put_event, row).await.map(drop)?)
-        });
-        writing.await.map(drop)
+    fn put_events(&self, events: Vec<StoredEvent>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let writing = for_each(events, |event| async move {
+                let EventPosition { accepted_at, door, seq, item } = event_position(&event);
+                // The day first: an event that its day does not list would never expire.
+                let listed = (self.namespace.0, day(accepted_at), accepted_at, door, seq, item);
+                self.store.write(&self.put_day, listed).await?;
+                let row = (self.namespace.0, door, seq, item, accepted_at, pack(event.body.as_bytes()));
+                Ok(self.store.write(&self.put_event, row).await.map(drop)?)
+            });
+            writing.await.map(drop)
+        })
     }
 
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
-        let asked = (self.namespace.0, address.door, address.seq.cast_signed(), address.index.cast_signed());
-        let row: Option<(i64, Vec<u8>)> = self.store.read(&self.event, asked).await?.first()?;
-        row.map(|(accepted_at, body)| unpack_event(address, accepted_at, &body)).transpose()
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>> {
+        Box::pin(async move {
+            let asked =
+                (self.namespace.0, address.door, address.seq.cast_signed(), address.index.cast_signed());
+            let row: Option<(i64, Vec<u8>)> = self.store.read(&self.event, asked).await?.first()?;
+            row.map(|(accepted_at, body)| unpack_event(address, accepted_at, &body)).transpose()
+        })
     }
 
-    async fn events_of_day(
+    fn events_of_day(
         &self,
         day: i32,
         after: EventPosition,
         before_ms: i64,
         limit: i32,
-    ) -> Result<Vec<EventPosition>, Error> {
-        let asked =
-            (self.namespace.0, day, after.accepted_at, after.door, after.seq, after.item, before_ms, limit);
-        let rows: Vec<(i64, Uuid, i64, i32)> = self.store.read(&self.day, asked).await?.rows()?;
-        let position = |(accepted_at, door, seq, item)| EventPosition { accepted_at, door, seq, item };
-        Ok(rows.into_iter().map(position).collect())
+    ) -> BoxFuture<'_, Result<Vec<EventPosition>, Error>> {
+        Box::pin(async move {
+            let asked = (
+                self.namespace.0,
+                day,
+                after.accepted_at,
+                after.door,
+                after.seq,
+                after.item,
+                before_ms,
+                limit,
+            );
+            let rows: Vec<(i64, Uuid, i64, i32)> = self.store.read(&self.day, asked).await?.rows()?;
+            let position = |(accepted_at, door, seq, item)| EventPosition { accepted_at, door, seq, item };
+            Ok(rows.into_iter().map(position).collect())
+        })
     }
 
-    async fn delete_events(&self, events: &[EventPosition]) -> Result<(), Error> {
-        let deleting =
-            for_each(events.to_vec(), |EventPosition { accepted_at, door, seq, item }| async move {
-                self.store.write(&self.delete_event, (self.namespace.0, door, seq, item)).await?;
-                let listed = (self.namespace.0, day(accepted_at), accepted_at, door, seq, item);
-                Ok(self.store.write(&self.delete_day, listed).await.map(drop)?)
-            });
-        deleting.await.map(drop)
+    fn delete_events<'a>(&'a self, events: &'a [EventPosition]) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let deleting =
+                for_each(events.to_vec(), |EventPosition { accepted_at, door, seq, item }| async move {
+                    self.store.write(&self.delete_event, (self.namespace.0, door, seq, item)).await?;
+                    let listed = (self.namespace.0, day(accepted_at), accepted_at, door, seq, item);
+                    Ok(self.store.write(&self.delete_day, listed).await.map(drop)?)
+                });
+            deleting.await.map(drop)
+        })
     }
 }

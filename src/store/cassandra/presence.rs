@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::time::Timestamp;
 use scylla::statement::prepared::PreparedStatement;
 
@@ -27,18 +27,21 @@ impl CassandraPresence {
     }
 }
 
-#[async_trait]
 impl Presence for CassandraPresence {
-    async fn report(&self, node: &str, report: ProcessReport) -> Result<(), Error> {
-        self.store.write(&self.report, (PARTITION, node, report.at.as_millis(), report.text)).await?;
-        Ok(())
+    fn report<'a>(&'a self, node: &'a str, report: ProcessReport) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            self.store.write(&self.report, (PARTITION, node, report.at.as_millis(), report.text)).await?;
+            Ok(())
+        })
     }
 
-    async fn reports(&self) -> Result<Vec<ProcessReport>, Error> {
-        let rows: Vec<(i64, String)> = self.store.read(&self.reports, (PARTITION,)).await?.rows()?;
-        Ok(rows
-            .into_iter()
-            .map(|(at, text)| ProcessReport { at: Timestamp::from_millis(at), text })
-            .collect())
+    fn reports(&self) -> BoxFuture<'_, Result<Vec<ProcessReport>, Error>> {
+        Box::pin(async move {
+            let rows: Vec<(i64, String)> = self.store.read(&self.reports, (PARTITION,)).await?.rows()?;
+            Ok(rows
+                .into_iter()
+                .map(|(at, text)| ProcessReport { at: Timestamp::from_millis(at), text })
+                .collect())
+        })
     }
 }

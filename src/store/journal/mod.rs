@@ -26,8 +26,8 @@ mod store_marker;
 
 use std::fmt;
 
-use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -183,11 +183,15 @@ impl Error {
 }
 
 /// A store of journals and their snapshots. See the module for its promises.
-#[async_trait]
 pub trait JournalStore: Send + Sync + 'static {
     /// Writes `entry` into the slot `at`, which must be the one after the last. A later slot is [`Error::Invalid`], or
     /// [`AppendResult::Sealed`] if the journal is closed.
-    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error>;
+    fn append<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        entry: Entry,
+    ) -> BoxFuture<'a, Result<AppendResult, Error>>;
 
     /// How many slots truncation removes at a time.
     fn segment_slots(&self) -> u64 {
@@ -196,54 +200,70 @@ pub trait JournalStore: Send + Sync + 'static {
 
     /// The unbroken run of entries from `from` on: at least one entry if there is one, then as many as fit into
     /// `bytes_max`. A run may be shorter than possible; it has reached the end only if it is empty, or `closed`.
-    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error>;
+    fn read<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>>;
 
     /// The entry in a slot; `None` if it is truncated or not written yet.
-    async fn entry(&self, log: &JournalName, at: Seq) -> Result<Option<Entry>, Error> {
-        Ok(match self.read(log, at, 1).await? {
-            ReadResult::Run { entries, .. } => entries.into_iter().next(),
-            ReadResult::Truncated { .. } => None,
+    fn entry<'a>(&'a self, log: &'a JournalName, at: Seq) -> BoxFuture<'a, Result<Option<Entry>, Error>> {
+        Box::pin(async move {
+            Ok(match self.read(log, at, 1).await? {
+                ReadResult::Run { entries, .. } => entries.into_iter().next(),
+                ReadResult::Truncated { .. } => None,
+            })
         })
     }
 
     /// All zero for a journal that was never written.
-    async fn extent(&self, log: &JournalName) -> Result<Extent, Error>;
+    fn extent<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Extent, Error>>;
 
     /// Names of all journals that were ever written and not dropped, in order.
-    async fn journals(&self) -> Result<Vec<JournalName>, Error>;
+    fn journals(&self) -> BoxFuture<'_, Result<Vec<JournalName>, Error>>;
 
     /// Removes all whole segments below `below` and seals them. Returns the first remaining slot. Entries that are not
     /// written yet cannot be truncated. Idempotent.
-    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error>;
+    fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>>;
 
     /// Closes the journal for ever. Returns its tail: the slot that will never be written. Idempotent.
-    async fn close(&self, log: &JournalName) -> Result<Seq, Error>;
+    fn close<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Seq, Error>>;
 
     /// Removes a closed journal with its snapshots, except for the record that it is closed: appends are still
     /// [`AppendResult::Sealed`], and its extent is empty at its tail. [`Error::Invalid`] if it is not closed.
     /// Idempotent.
-    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error>;
+    fn drop_closed<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<(), Error>>;
 
     /// Stores one part of an unsealed snapshot; at most [`ENTRY_BYTES_MAX`]. Idempotent. [`Error::Invalid`] if it would
     /// change a part of a sealed snapshot.
-    async fn put_snapshot_part(
-        &self,
-        log: &JournalName,
+    fn put_snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
         at: Seq,
         part: u32,
         bytes: Bytes,
-    ) -> Result<(), Error>;
+    ) -> BoxFuture<'a, Result<(), Error>>;
 
     /// Makes a snapshot visible. [`Error::Invalid`] if a part is missing, or if another one is sealed at this position.
     /// Idempotent. The digest is stored, not checked: whoever loads the snapshot checks it.
-    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error>;
+    fn seal_snapshot<'a>(
+        &'a self,
+        log: &'a JournalName,
+        snapshot: Snapshot,
+    ) -> BoxFuture<'a, Result<(), Error>>;
 
     /// Sealed snapshots, newest first.
-    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error>;
+    fn snapshots<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Vec<Snapshot>, Error>>;
 
     /// One part of a sealed snapshot; `None` if it is gone.
-    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error>;
+    fn snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        part: u32,
+    ) -> BoxFuture<'a, Result<Option<Bytes>, Error>>;
 
     /// Removes every snapshot, sealed or not, below `below`.
-    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error>;
+    fn drop_snapshots<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<(), Error>>;
 }

@@ -8,8 +8,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use tokio_postgres::Row;
@@ -178,130 +178,163 @@ fn entry_of(row: &Row) -> Result<Option<Entry>, Error> {
     }))
 }
 
-#[async_trait]
 impl JournalStore for PostgresJournalStore {
-    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
-        check_size("entry", entry.body.len())?;
-        // The first round may only learn the head.
-        for _ in 0..2 {
-            let head = self.proven.of(log);
-            if head.next == at && !head.closed && self.append_after(log, head, &entry).await? {
-                return Ok(AppendResult::Appended);
+    fn append<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        entry: Entry,
+    ) -> BoxFuture<'a, Result<AppendResult, Error>> {
+        Box::pin(async move {
+            check_size("entry", entry.body.len())?;
+            // The first round may only learn the head.
+            for _ in 0..2 {
+                let head = self.proven.of(log);
+                if head.next == at && !head.closed && self.append_after(log, head, &entry).await? {
+                    return Ok(AppendResult::Appended);
+                }
+                let (extent, mut entries) = self.read_proven(log, at, 1, Mutant::SettledWithoutFence).await?;
+                match entries.pop() {
+                    Some(there) if there.id == entry.id => return Ok(AppendResult::Appended),
+                    Some(there) => return Ok(AppendResult::Taken(there)),
+                    None if at < extent.first || extent.closed => return Ok(AppendResult::Sealed),
+                    None if at > extent.next => return Err(not_next(log, at, extent.next)),
+                    None => {}
+                }
             }
-            let (extent, mut entries) = self.read_proven(log, at, 1, Mutant::SettledWithoutFence).await?;
-            match entries.pop() {
-                Some(there) if there.id == entry.id => return Ok(AppendResult::Appended),
-                Some(there) => return Ok(AppendResult::Taken(there)),
-                None if at < extent.first || extent.closed => return Ok(AppendResult::Sealed),
-                None if at > extent.next => return Err(not_next(log, at, extent.next)),
-                None => {}
-            }
-        }
-        // The slot is the next one and free, so it is the installation that refuses.
-        self.store.probe().await?;
-        self.store.check_running()?;
-        Err(Error::unavailable(
-            format!("slot {at} of {log} refuses an entry and is empty"),
-            FailureKind::NotDone,
-        ))
-    }
-
-    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
-        if let Some(known) = self.recall(log, from, bytes_max).await? {
-            return Ok(known);
-        }
-        let (extent, entries) =
-            self.read_proven(log, from, bytes_max.max(1), Mutant::ReadWithoutFence).await?;
-        Ok(if from < extent.first {
-            ReadResult::Truncated { first: extent.first }
-        } else {
-            extent.run(from, entries)
+            // The slot is the next one and free, so it is the installation that refuses.
+            self.store.probe().await?;
+            self.store.check_running()?;
+            Err(Error::unavailable(
+                format!("slot {at} of {log} refuses an entry and is empty"),
+                FailureKind::NotDone,
+            ))
         })
     }
 
-    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
-        Ok(self.read_proven(log, Seq::FIRST, 0, Mutant::ReadWithoutFence).await?.0)
+    fn read<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>> {
+        Box::pin(async move {
+            if let Some(known) = self.recall(log, from, bytes_max).await? {
+                return Ok(known);
+            }
+            let (extent, entries) =
+                self.read_proven(log, from, bytes_max.max(1), Mutant::ReadWithoutFence).await?;
+            Ok(if from < extent.first {
+                ReadResult::Truncated { first: extent.first }
+            } else {
+                extent.run(from, entries)
+            })
+        })
     }
 
-    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
-        let prefix = format!("{}:", self.namespace.0);
-        let names = Statement::new(
-            "SELECT substr(name, length($1) + 1) AS log FROM journal \
-             WHERE starts_with(name, $1) AND NOT dropped AND (closed OR next > 0) ORDER BY name",
-        );
-        let rows = self.store.query(names.with(prefix)).await?;
-        let name = |row| {
-            JournalName::try_from(column::<String>(row, "log")?)
-                .map_err(|error| Error::Damaged(error.to_string()))
-        };
-        rows.iter().map(name).collect()
+    fn extent<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Extent, Error>> {
+        Box::pin(async move { Ok(self.read_proven(log, Seq::FIRST, 0, Mutant::ReadWithoutFence).await?.0) })
     }
 
-    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
-        let raise = "UPDATE journal SET first = greatest(first, least($2, next) / $3 * $3) WHERE name = $1 RETURNING first";
-        // It writes the head even if that stays the same, and so is its own fence.
-        let rows =
-            self.store.query(self.about(log, raise).with_slot(below).with_slot(Seq(SEGMENT_SLOTS))).await?;
-        self.sweep(log).await?;
-        Ok(Seq(rows.first().map_or(Ok(0), |row| unsigned(row, "first"))?))
+    fn journals(&self) -> BoxFuture<'_, Result<Vec<JournalName>, Error>> {
+        Box::pin(async move {
+            let prefix = format!("{}:", self.namespace.0);
+            let names = Statement::new(
+                "SELECT substr(name, length($1) + 1) AS log FROM journal \
+                 WHERE starts_with(name, $1) AND NOT dropped AND (closed OR next > 0) ORDER BY name",
+            );
+            let rows = self.store.query(names.with(prefix)).await?;
+            let name = |row| {
+                JournalName::try_from(column::<String>(row, "log")?)
+                    .map_err(|error| Error::Damaged(error.to_string()))
+            };
+            rows.iter().map(name).collect()
+        })
     }
 
-    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
-        let close = "INSERT INTO journal (name, closed) VALUES ($1, true) ON CONFLICT (name) DO UPDATE SET closed = true";
-        self.store.query(self.about(log, close)).await?;
-        Ok(self.extent(log).await?.next)
+    fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move {
+            let raise = "UPDATE journal SET first = greatest(first, least($2, next) / $3 * $3) WHERE name = $1 RETURNING first";
+            // It writes the head even if that stays the same, and so is its own fence.
+            let rows = self
+                .store
+                .query(self.about(log, raise).with_slot(below).with_slot(Seq(SEGMENT_SLOTS)))
+                .await?;
+            self.sweep(log).await?;
+            Ok(Seq(rows.first().map_or(Ok(0), |row| unsigned(row, "first"))?))
+        })
     }
 
-    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
-        let empty = "UPDATE journal SET first = next WHERE name = $1 AND closed RETURNING id";
-        if self.store.query(self.about(log, empty)).await?.is_empty() {
-            return Err(not_closed(log));
-        }
-        self.sweep(log).await?;
-        self.snapshots_of(log).drop_below(Seq(u64::MAX)).await?;
-        // Last: until then it is listed, and so dropped again after a crash.
-        self.store.query(self.about(log, "UPDATE journal SET dropped = true WHERE name = $1")).await?;
-        self.extent(log).await.map(drop)
+    fn close<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move {
+            let close = "INSERT INTO journal (name, closed) VALUES ($1, true) ON CONFLICT (name) DO UPDATE SET closed = true";
+            self.store.query(self.about(log, close)).await?;
+            Ok(self.extent(log).await?.next)
+        })
     }
 
-    async fn put_snapshot_part(
-        &self,
-        log: &JournalName,
+    fn drop_closed<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let empty = "UPDATE journal SET first = next WHERE name = $1 AND closed RETURNING id";
+            if self.store.query(self.about(log, empty)).await?.is_empty() {
+                return Err(not_closed(log));
+            }
+            self.sweep(log).await?;
+            self.snapshots_of(log).drop_below(Seq(u64::MAX)).await?;
+            // Last: until then it is listed, and so dropped again after a crash.
+            self.store.query(self.about(log, "UPDATE journal SET dropped = true WHERE name = $1")).await?;
+            self.extent(log).await.map(drop)
+        })
+    }
+
+    fn put_snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
         at: Seq,
         part: u32,
         bytes: Bytes,
-    ) -> Result<(), Error> {
-        self.snapshots_of(log).put_part(at, part, &bytes).await
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.snapshots_of(log).put_part(at, part, &bytes).await })
     }
 
-    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
-        self.snapshots_of(log).seal(&snapshot).await
+    fn seal_snapshot<'a>(
+        &'a self,
+        log: &'a JournalName,
+        snapshot: Snapshot,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.snapshots_of(log).seal(&snapshot).await })
     }
 
-    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
-        self.snapshots_of(log).sealed().await
+    fn snapshots<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Vec<Snapshot>, Error>> {
+        Box::pin(async move { self.snapshots_of(log).sealed().await })
     }
 
-    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
-        self.snapshots_of(log).part(at, part).await
+    fn snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        part: u32,
+    ) -> BoxFuture<'a, Result<Option<Bytes>, Error>> {
+        Box::pin(async move { self.snapshots_of(log).part(at, part).await })
     }
 
-    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
-        self.snapshots_of(log).drop_below(below).await
+    fn drop_snapshots<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.snapshots_of(log).drop_below(below).await })
     }
 }
 
-#[async_trait]
 impl SharedJournals for PostgresJournalStore {
-    async fn begin_at(&self, log: &JournalName, first: Seq) -> Result<(), Error> {
-        let extent = self.extent(log).await?;
-        if extent.first == first {
-            return Ok(());
-        }
-        check_start(log, extent, first)?;
-        let begin = "UPDATE journal SET first = $2, next = $2 WHERE name = $1 AND first = next AND next < $2 AND NOT closed";
-        self.store.fenced(vec![self.about(log, CREATE), self.about(log, begin).with_slot(first)]).await?;
-        let extent = self.extent(log).await?;
-        if extent.first == first { Ok(()) } else { check_start(log, extent, first) }
+    fn begin_at<'a>(&'a self, log: &'a JournalName, first: Seq) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let extent = self.extent(log).await?;
+            if extent.first == first {
+                return Ok(());
+            }
+            check_start(log, extent, first)?;
+            let begin = "UPDATE journal SET first = $2, next = $2 WHERE name = $1 AND first = next AND next < $2 AND NOT closed";
+            self.store.fenced(vec![self.about(log, CREATE), self.about(log, begin).with_slot(first)]).await?;
+            let extent = self.extent(log).await?;
+            if extent.first == first { Ok(()) } else { check_start(log, extent, first) }
+        })
     }
 }

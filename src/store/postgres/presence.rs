@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::time::Timestamp;
 
 use super::statement::{Statement, column};
@@ -12,23 +12,26 @@ use crate::shared::{Presence, ProcessReport};
 
 pub(crate) struct PostgresPresence(pub(crate) Arc<Store>);
 
-#[async_trait]
 impl Presence for PostgresPresence {
-    async fn report(&self, node: &str, report: ProcessReport) -> Result<(), Error> {
-        let put = Statement::new(
-            "INSERT INTO process VALUES ($1, $2, $3) ON CONFLICT (node) DO UPDATE SET at = $2, report = $3",
-        );
-        let put =
-            put.with(node.as_bytes().to_vec()).with(report.at.as_millis()).with(report.text.into_bytes());
-        self.0.query(put).await.map(drop)
+    fn report<'a>(&'a self, node: &'a str, report: ProcessReport) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let put = Statement::new(
+                "INSERT INTO process VALUES ($1, $2, $3) ON CONFLICT (node) DO UPDATE SET at = $2, report = $3",
+            );
+            let put =
+                put.with(node.as_bytes().to_vec()).with(report.at.as_millis()).with(report.text.into_bytes());
+            self.0.query(put).await.map(drop)
+        })
     }
 
-    async fn reports(&self) -> Result<Vec<ProcessReport>, Error> {
-        let rows = self.0.query(Statement::new("SELECT at, report FROM process ORDER BY node")).await?;
-        let report = |row| {
-            let text = String::from_utf8_lossy(column(row, "report")?).into_owned();
-            Ok(ProcessReport { at: Timestamp::from_millis(column(row, "at")?), text })
-        };
-        rows.iter().map(report).collect()
+    fn reports(&self) -> BoxFuture<'_, Result<Vec<ProcessReport>, Error>> {
+        Box::pin(async move {
+            let rows = self.0.query(Statement::new("SELECT at, report FROM process ORDER BY node")).await?;
+            let report = |row| {
+                let text = String::from_utf8_lossy(column(row, "report")?).into_owned();
+                Ok(ProcessReport { at: Timestamp::from_millis(column(row, "at")?), text })
+            };
+            rows.iter().map(report).collect()
+        })
     }
 }

@@ -4,7 +4,7 @@ pub mod archive;
 pub(crate) mod credentials;
 mod database;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::time::Timestamp;
 
 pub use self::credentials::FileError;
@@ -29,13 +29,12 @@ impl Namespace {
     }
 }
 
-#[async_trait]
 pub trait SharedJournals: JournalStore {
     /// Makes an empty journal start at `first`, as if everything below had been written and truncated. Idempotent.
     ///
     /// # Errors
     /// [`Error::Invalid`] if it starts elsewhere and has entries, is closed, or `first` does not start a segment.
-    async fn begin_at(&self, log: &JournalName, first: Seq) -> Result<(), Error>;
+    fn begin_at<'a>(&'a self, log: &'a JournalName, first: Seq) -> BoxFuture<'a, Result<(), Error>>;
 }
 
 /// What a process reports about itself.
@@ -48,11 +47,10 @@ pub struct ProcessReport {
 }
 
 /// One small row for each process, overwritten now and then: for users, nothing depends on it.
-#[async_trait]
 pub trait Presence: Send + Sync {
     /// Replaces the report of the process on this node.
-    async fn report(&self, node: &str, report: ProcessReport) -> Result<(), Error>;
+    fn report<'a>(&'a self, node: &'a str, report: ProcessReport) -> BoxFuture<'a, Result<(), Error>>;
 
     /// All reports, in order of their nodes' names.
-    async fn reports(&self) -> Result<Vec<ProcessReport>, Error>;
+    fn reports(&self) -> BoxFuture<'_, Result<Vec<ProcessReport>, Error>>;
 }

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::routing::post;
+use futures_util::future::BoxFuture;
 use http::{HeaderMap, Request, Response, StatusCode};
 use pd_api::deps::{Commands, Deps, EventSource, Settings, StateAt, StateReader, SubmitError};
 use pd_api::stream::{self, Hub, SubscribeQueue};
@@ -48,7 +48,6 @@ const TOKEN_SHA256: &str = "dd65eea0329dcb94b17187af9dff28c31a1d78026737a16af759
 #[derive(Debug, Default)]
 struct TestClock(AtomicI64, Option<VirtualClock>);
 
-#[async_trait]
 impl Clock for TestClock {
     fn now(&self) -> Timestamp {
         let passed = self.1.as_ref().map_or(Duration::ZERO, |clock| clock.monotonic());
@@ -58,10 +57,12 @@ impl Clock for TestClock {
         let passed = self.1.as_ref().map_or(Duration::ZERO, |clock| clock.monotonic());
         passed + Duration::from_millis(self.0.load(Ordering::Relaxed).unsigned_abs())
     }
-    async fn sleep(&self, duration: Duration) {
-        if let Some(clock) = &self.1 {
-            clock.sleep(duration).await;
-        }
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some(clock) = &self.1 {
+                clock.sleep(duration).await;
+            }
+        })
     }
 }
 
@@ -80,10 +81,9 @@ impl Ids for CountingIds {
 #[derive(Default)]
 struct StoredEvents(Mutex<BTreeMap<EventAddress, StoredEvent>>);
 
-#[async_trait]
 impl EventSource for StoredEvents {
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, journal::Error> {
-        Ok(self.0.lock().unwrap().get(&address).cloned())
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>> {
+        Box::pin(async move { Ok(self.0.lock().unwrap().get(&address).cloned()) })
     }
 }
 
@@ -125,18 +125,19 @@ impl StageStub {
     }
 }
 
-#[async_trait]
 impl Commands for StageStub {
-    async fn submit(
+    fn submit(
         &self,
         actor: Actor,
         key: Option<Arc<str>>,
         ask: Operation,
-    ) -> Result<CommandResult, SubmitError> {
-        if let Some(refused) = self.refusal.lock().unwrap().clone() {
-            return Err(refused);
-        }
-        Ok(self.execute(actor, key, ask))
+    ) -> BoxFuture<'_, Result<CommandResult, SubmitError>> {
+        Box::pin(async move {
+            if let Some(refused) = self.refusal.lock().unwrap().clone() {
+                return Err(refused);
+            }
+            Ok(self.execute(actor, key, ask))
+        })
     }
 }
 
@@ -475,7 +476,6 @@ fn bootstrap(keyring: &Keyring, ids: &dyn Ids) -> Bootstrap {
 /// The tests of the real program cover senders.
 struct NoSenders;
 
-#[async_trait::async_trait]
 impl pd_api::deps::Senders for NoSenders {
     fn arrivals_since(&self, _: Timestamp, _: Option<&str>) -> Vec<pd_wire::rest::integration::Arrival> {
         Vec::new()
@@ -485,20 +485,21 @@ impl pd_api::deps::Senders for NoSenders {
         Vec::new()
     }
 
-    async fn accept_mail(
-        &self,
-        _: &[u8],
+    fn accept_mail<'a>(
+        &'a self,
+        _: &'a [u8],
         _: Option<String>,
-        _: &[String],
-        _: &dyn pd_senders::inbound::mail::Replies,
-    ) -> Result<(), pd_pipeline::ingest::RejectReason> {
-        Ok(())
+        _: &'a [String],
+        _: &'a dyn pd_senders::inbound::mail::Replies,
+    ) -> BoxFuture<'a, Result<(), pd_pipeline::ingest::RejectReason>> {
+        Box::pin(async move { Ok(()) })
     }
 }
 
 struct NoActivity;
 
-#[async_trait]
 impl pd_api::deps::ActivityRecorder for NoActivity {
-    async fn catch_up(&self) {}
+    fn catch_up(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {})
+    }
 }

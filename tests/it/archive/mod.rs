@@ -7,9 +7,9 @@ mod sqlite;
 use std::path::Path;
 use std::sync::Arc;
 
-use pd_store::archive::Archive;
-use pd_kit::memory::archive::MemoryArchive;
 use pd_base::clock::SystemClock;
+use pd_kit::memory::archive::MemoryArchive;
+use pd_store::archive::Archive;
 use pd_store::sqlite::archive::SqliteArchive;
 
 pd_kit::archive_tests!(in_memory_and_on_sqlite);

@@ -31,4 +31,3 @@ impl TestedArchive for Sqlite {
         Self(open(folder.path()), folder)
     }
 }
-

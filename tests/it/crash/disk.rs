@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use pd_kit::rig::disk::{Disk, SIZE_MIB};
-use pd_kit::conformance::stores::noise;
 use base64::Engine as _;
+use pd_kit::conformance::stores::noise;
+use pd_kit::rig::disk::{Disk, SIZE_MIB};
 use pd_kit::rig::event;
 use pd_kit::rig::http::Response;
 use pd_kit::rig::load::SentEvent;
@@ -15,12 +15,9 @@ use serde_json::json;
 
 use super::fixture::Fixture;
 
-
 /// The space that intake leaves to the stages.
 const FREE_DISK: &str = "[limits]\nfree_disk = \"8MiB\"\n";
 const LIMIT: Duration = Duration::from_secs(60);
-
-
 
 fn world_on(disk: &Path) -> Fixture {
     let mut world = Fixture::prepare(FREE_DISK);

@@ -5,10 +5,10 @@ mod polling;
 
 use std::time::Duration;
 
-use pd_kit::rig::paging::{ANN, entries, incident, open, open_and_page, outcomes, user};
 use pd_channels::Transports;
 use pd_domain::answer::plan::FRUITLESS_MAX;
 use pd_domain::channel::Channel;
+use pd_kit::rig::paging::{ANN, entries, incident, open, open_and_page, outcomes, user};
 use pd_pipeline::notify::transport::Outcome;
 use pd_server::config::Config;
 use serde_json::{Value, json};

@@ -13,17 +13,31 @@ use pd_kit::conformance::stores::{self, open};
 use pd_store::journal::{JournalName, JournalStore, Seq};
 use pd_store::sqlite::journal::{Options, SqliteStore};
 
-mod on_sqlite { pd_kit::journal_tests!(super::with_sqlite); }
+mod on_sqlite {
+    pd_kit::journal_tests!(super::with_sqlite);
+}
 
-mod on_memory { pd_kit::journal_tests!(super::with_memory); }
+mod on_memory {
+    pd_kit::journal_tests!(super::with_memory);
+}
 
-mod on_memory_with_faults { pd_kit::journal_tests!(with_faults super::with_faulty_memory, start_paused = true); }
+mod on_memory_with_faults {
+    pd_kit::journal_tests!(with_faults super::with_faulty_memory, start_paused = true);
+}
 
-async fn with_sqlite(case: impl AsyncFn(&Arc<dyn JournalStore>)) { case(&stores::sqlite().journal).await; }
+async fn with_sqlite(case: impl AsyncFn(&Arc<dyn JournalStore>)) {
+    case(&stores::sqlite().journal).await;
+}
 
-async fn with_memory(case: impl AsyncFn(&Arc<dyn JournalStore>)) { case(&stores::memory().journal).await; }
+async fn with_memory(case: impl AsyncFn(&Arc<dyn JournalStore>)) {
+    case(&stores::memory().journal).await;
+}
 
-async fn with_faulty_memory(case: impl AsyncFn(&Arc<dyn JournalStore>)) { for seed in 0..10 { case(&stores::memory_with_faults(seed).journal).await; } }
+async fn with_faulty_memory(case: impl AsyncFn(&Arc<dyn JournalStore>)) {
+    for seed in 0..10 {
+        case(&stores::memory_with_faults(seed).journal).await;
+    }
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_journal_in_a_file_may_begin_later() {
@@ -39,4 +53,3 @@ async fn a_journal_in_a_file_may_begin_later() {
     })
     .await;
 }
-

@@ -68,4 +68,3 @@ proptest! {
         run(false, compare(Sqlite::new(), steps, Duration::ZERO));
     }
 }
-

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::{Clock as _, SharedClock};
 use pd_base::ids::SystemIds;
 use pd_kit::memory::journal::{Fault, MemoryStore, Op};
@@ -16,7 +16,6 @@ use pd_kit::purge_fixture::TestClock;
 /// A job that reads for ever.
 struct ReadingJob(Arc<dyn JournalStore>, &'static str);
 
-#[async_trait]
 impl Job for ReadingJob {
     fn name(&self) -> &'static str {
         self.1
@@ -26,11 +25,13 @@ impl Job for ReadingJob {
         Duration::from_secs(10)
     }
 
-    async fn round(&mut self, pace: &mut Pace) -> Result<(), Error> {
-        for _ in 0..100_000 {
-            pace.step(async { Ok(self.0.extent(&JournalName::incidents()).await?) }).await?;
-        }
-        Ok(())
+    fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            for _ in 0..100_000 {
+                pace.step(async { Ok(self.0.extent(&JournalName::incidents()).await?) }).await?;
+            }
+            Ok(())
+        })
     }
 }
 
@@ -77,7 +78,6 @@ async fn a_slow_store_is_left_in_peace() {
 /// A job that fails in the first round, panics in the second, and then works.
 struct FailingJob(u32);
 
-#[async_trait]
 impl Job for FailingJob {
     fn name(&self) -> &'static str {
         "failing"
@@ -87,17 +87,19 @@ impl Job for FailingJob {
         Duration::from_secs(1)
     }
 
-    async fn round(&mut self, pace: &mut Pace) -> Result<(), Error> {
-        self.0 += 1;
-        let round = self.0;
-        pace.step(async {
-            match round {
-                1 => Err(Error::Failed("no luck".to_owned())),
-                2 => panic!("a defect"),
-                _ => Ok(()),
-            }
+    fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            self.0 += 1;
+            let round = self.0;
+            pace.step(async {
+                match round {
+                    1 => Err(Error::Failed("no luck".to_owned())),
+                    2 => panic!("a defect"),
+                    _ => Ok(()),
+                }
+            })
+            .await
         })
-        .await
     }
 }
 

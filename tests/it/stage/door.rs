@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_domain::incidents::state::State;
 use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind};
 use pd_pipeline::ingest::{self, Admission, IngestError, LatestState, Limits, Writer};
@@ -21,10 +21,9 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(600);
 /// A replica that has consumed every door up to this position.
 struct ConsumedUpTo(Seq);
 
-#[async_trait]
 impl LatestState for ConsumedUpTo {
-    async fn latest(&self) -> Option<Arc<State>> {
-        None
+    fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>> {
+        Box::pin(async move { None })
     }
 
     fn consumed(&self, _: &JournalName) -> Seq {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_domain::command::{
     Actor, Command, CommandOutput, CommandResult, IncidentChange, NewContactMethod, NewIncident,
     NotificationRuleFields, Operation, StatusChange,
@@ -70,32 +70,33 @@ struct FakeTransport {
     modes: Arc<Mutex<BTreeMap<(u32, Channel), TransportMode>>>,
 }
 
-#[async_trait]
 impl Transport for FakeTransport {
     fn timeout(&self) -> Duration {
         Duration::from_secs(5)
     }
 
-    async fn send(&self, message: &Message) -> Outcome {
-        let way = self.modes.lock().unwrap().get(&(self.process, self.channel)).copied().unwrap_or_default();
-        if way == TransportMode::Broken {
-            return Outcome::Retry { after: None, reason: "no route".to_owned(), todo: None };
-        }
-        self.sent.lock().unwrap().push((self.process, self.channel, message.id.unwrap()));
-        if way == TransportMode::Hangs {
-            std::future::pending::<()>().await;
-        }
-        Outcome::Sent { receipt: "ok".to_owned() }
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let way =
+                self.modes.lock().unwrap().get(&(self.process, self.channel)).copied().unwrap_or_default();
+            if way == TransportMode::Broken {
+                return Outcome::Retry { after: None, reason: "no route".to_owned(), todo: None };
+            }
+            self.sent.lock().unwrap().push((self.process, self.channel, message.id.unwrap()));
+            if way == TransportMode::Hangs {
+                std::future::pending::<()>().await;
+            }
+            Outcome::Sent { receipt: "ok".to_owned() }
+        })
     }
 }
 
 /// The state as a handle shows it.
 struct HandleState(Handle<Incidents>);
 
-#[async_trait]
 impl LatestState for HandleState {
-    async fn latest(&self) -> Option<Arc<State>> {
-        None
+    fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>> {
+        Box::pin(async move { None })
     }
 
     fn consumed(&self, log: &JournalName) -> Seq {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::mutants::{self, Mutant};
 use pd_domain::incidents::state::State;
@@ -36,10 +36,9 @@ impl SlowStages {
     }
 }
 
-#[async_trait]
 impl LatestState for SlowStages {
-    async fn latest(&self) -> Option<Arc<State>> {
-        None
+    fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>> {
+        Box::pin(async move { None })
     }
 
     fn consumed(&self, _: &JournalName) -> Seq {

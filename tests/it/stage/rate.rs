@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_domain::incidents::state::State;
 use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind};
 use pd_pipeline::ingest::{self, Admission, LatestState, Limits, Writer};
@@ -50,10 +50,9 @@ async fn the_stage_appends_no_faster_for_ten_times_the_events() {
 /// Never consulted here.
 struct UnusedState;
 
-#[async_trait]
 impl LatestState for UnusedState {
-    async fn latest(&self) -> Option<Arc<State>> {
-        None
+    fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>> {
+        Box::pin(async move { None })
     }
 
     fn consumed(&self, _: &JournalName) -> Seq {

@@ -2,10 +2,10 @@
 
 use std::os::unix::fs::FileExt as _;
 
-use pd_kit::conformance::moves::{failing_output, find_check, open_incident, open_incidents, run_checks, text};
+use pd_kit::conformance::moves::{
+    failing_output, find_check, open_incident, open_incidents, run_checks, text,
+};
 use pd_kit::rig::Rig;
-
-
 
 #[test]
 fn files_are_checked_moved_and_served() {
@@ -40,4 +40,3 @@ fn files_are_checked_moved_and_served() {
     assert_eq!(output.status.code(), Some(1), "{said}");
     assert!(said.contains("integrity\tbad"), "{said}");
 }
-

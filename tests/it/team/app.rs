@@ -6,8 +6,6 @@ use pd_kit::rig::http::{Connection, Response};
 
 use super::{Office, has};
 
-
-
 fn get(office: &Office, browser: &Browser, path: &str, headers: &str) -> Response {
     let headers = format!("cookie: pd={}\r\n{headers}", browser.cookies["pd"]);
     Connection::open(&office.rig.context().address)

@@ -1,8 +1,8 @@
 //! Signing in at an identity provider: the shapes of the large ones' tokens, and bad tokens.
 
-use pd_kit::office::signed_in;
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::doubles::oidc::{Account, CLIENT_ID, CLIENT_SECRET, Server, Signature};
+use pd_kit::office::signed_in;
 use pd_kit::rig::browser::{Browser, Page};
 use serde_json::{Value, json};
 

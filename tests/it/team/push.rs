@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use pd_kit::office::{office, signed_in, status};
 use pd_kit::doubles::http::Reply;
 use pd_kit::doubles::web_push::Subscription;
+use pd_kit::office::{office, signed_in, status};
 use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;

@@ -1,9 +1,9 @@
 //! Random histories: whatever is stored, expired and queried, a store returns what the model returns.
 
-use pd_domain::id::IncidentNumber;
-use pd_domain::user::Urgency;
 use crate::archived::{Closed, at, event, key, service, user};
 use crate::memory::archive::MemoryArchive;
+use pd_domain::id::IncidentNumber;
+use pd_domain::user::Urgency;
 use pd_store::archive::{Archive, Filter, Sort, SortBy};
 use pd_store::shared::archive::SharedArchive;
 use pd_store::shared::{Database, Namespace};
@@ -11,7 +11,6 @@ use proptest::collection::vec;
 use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::subsequence;
-
 
 #[derive(Clone, Debug)]
 pub enum Step {
@@ -94,16 +93,12 @@ pub fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-
-
 /// An archive that can be closed and reopened.
 #[expect(async_fn_in_trait, reason = "tests do not send these futures to other threads")]
 pub trait TestedArchive {
     fn archive(&self) -> &dyn Archive;
     async fn reopen(self) -> Self;
 }
-
-
 
 pub struct Shared(SharedArchive, Database, Namespace);
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::archived::{Closed, event};
 use bytes::Bytes;
 use pd_base::clock::{SharedClock, SystemClock};
 use pd_base::config::{StoreUrl, Stores};
@@ -11,7 +12,6 @@ use pd_base::ids::SystemIds;
 use pd_base::time::Timestamp;
 use pd_domain::event::EventAddress;
 use pd_domain::incident::{ClosedIncident, StoredEvent};
-use crate::archived::{Closed, event};
 use pd_store::archive::{Archive, Filter, Sort};
 use pd_store::journal::{
     AppendResult, Entry, JournalName, JournalStore, ReadResult, SEGMENT_SLOTS, Seq, Snapshot,

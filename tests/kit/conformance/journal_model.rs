@@ -193,8 +193,6 @@ impl TestedStore for super::stores::Store {
     }
 }
 
-
-
 /// Journals of a shared store. Reopening them clears their caches.
 pub struct Shared {
     database: Database,
@@ -324,4 +322,3 @@ async fn compare_content(store: &Arc<dyn JournalStore>, name: &JournalName, mode
         assert_eq!(store.snapshot_part(name, Seq(at), part).await, Ok(expected), "part {part} of {at}");
     }
 }
-

@@ -99,4 +99,3 @@ pub fn open(data: &Path, file: &str) -> SqliteStore {
     SqliteStore::open(data.join(file), Options::default(), Arc::new(pd_base::clock::SystemClock::new()))
         .unwrap()
 }
-

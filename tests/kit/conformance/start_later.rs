@@ -65,4 +65,3 @@ pub async fn check(
     assert_eq!(fresh.extent(&empty).await, Ok(closed));
     assert_eq!(fresh.append(&empty, Seq(FIRST), entry(1, 9)).await, Ok(AppendResult::Sealed));
 }
-

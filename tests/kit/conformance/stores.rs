@@ -4,11 +4,11 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use crate::memory::journal::{Fault, FaultPlan, MemoryStore, Op, SeededFaults};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use pd_base::clock::{Clock, SharedClock, SystemClock};
 use pd_base::time::Timestamp;
-use crate::memory::journal::{Fault, FaultPlan, MemoryStore, Op, SeededFaults};
 use pd_store::journal::{
     AppendResult, Entry, Error, Extent, JournalName, JournalStore, ReadResult, Seq, Snapshot,
 };
@@ -16,7 +16,6 @@ use pd_store::shared::SharedJournals;
 use pd_store::sqlite::journal::{Options, SqliteStore};
 use tempfile::TempDir;
 use uuid::Uuid;
-
 
 /// A store, with what must live as long as it does.
 pub struct Store {
@@ -79,60 +78,78 @@ impl Retrying {
     }
 }
 
-#[async_trait]
 impl JournalStore for Retrying {
-    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
-        Self::retry(|| self.0.append(log, at, entry.clone())).await
+    fn append<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        entry: Entry,
+    ) -> BoxFuture<'a, Result<AppendResult, Error>> {
+        Box::pin(async move { Self::retry(|| self.0.append(log, at, entry.clone())).await })
     }
 
-    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
-        Self::retry(|| self.0.read(log, from, bytes_max)).await
+    fn read<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>> {
+        Box::pin(async move { Self::retry(|| self.0.read(log, from, bytes_max)).await })
     }
 
-    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
-        Self::retry(|| self.0.extent(log)).await
+    fn extent<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Extent, Error>> {
+        Box::pin(async move { Self::retry(|| self.0.extent(log)).await })
     }
 
-    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
-        Self::retry(|| self.0.journals()).await
+    fn journals(&self) -> BoxFuture<'_, Result<Vec<JournalName>, Error>> {
+        Box::pin(async move { Self::retry(|| self.0.journals()).await })
     }
 
-    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
-        Self::retry(|| self.0.truncate(log, below)).await
+    fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move { Self::retry(|| self.0.truncate(log, below)).await })
     }
 
-    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
-        Self::retry(|| self.0.close(log)).await
+    fn close<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move { Self::retry(|| self.0.close(log)).await })
     }
 
-    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
-        Self::retry(|| self.0.drop_closed(log)).await
+    fn drop_closed<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { Self::retry(|| self.0.drop_closed(log)).await })
     }
 
-    async fn put_snapshot_part(
-        &self,
-        log: &JournalName,
+    fn put_snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
         at: Seq,
         part: u32,
         bytes: Bytes,
-    ) -> Result<(), Error> {
-        Self::retry(|| self.0.put_snapshot_part(log, at, part, bytes.clone())).await
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { Self::retry(|| self.0.put_snapshot_part(log, at, part, bytes.clone())).await })
     }
 
-    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
-        Self::retry(|| self.0.seal_snapshot(log, snapshot.clone())).await
+    fn seal_snapshot<'a>(
+        &'a self,
+        log: &'a JournalName,
+        snapshot: Snapshot,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { Self::retry(|| self.0.seal_snapshot(log, snapshot.clone())).await })
     }
 
-    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
-        Self::retry(|| self.0.snapshots(log)).await
+    fn snapshots<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Vec<Snapshot>, Error>> {
+        Box::pin(async move { Self::retry(|| self.0.snapshots(log)).await })
     }
 
-    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
-        Self::retry(|| self.0.snapshot_part(log, at, part)).await
+    fn snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        part: u32,
+    ) -> BoxFuture<'a, Result<Option<Bytes>, Error>> {
+        Box::pin(async move { Self::retry(|| self.0.snapshot_part(log, at, part)).await })
     }
 
-    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
-        Self::retry(|| self.0.drop_snapshots(log, below)).await
+    fn drop_snapshots<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { Self::retry(|| self.0.drop_snapshots(log, below)).await })
     }
 }
 
@@ -146,7 +163,6 @@ pub fn paused_clock() -> SharedClock {
 #[derive(Debug)]
 struct PausedClock(tokio::time::Instant);
 
-#[async_trait]
 impl Clock for PausedClock {
     fn now(&self) -> Timestamp {
         Timestamp::EPOCH.plus(self.monotonic())
@@ -156,8 +172,10 @@ impl Clock for PausedClock {
         self.0.elapsed()
     }
 
-    async fn sleep(&self, duration: Duration) {
-        tokio::time::sleep(duration).await;
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            tokio::time::sleep(duration).await;
+        })
     }
 }
 
@@ -198,11 +216,7 @@ pub async fn fill(journal: &Arc<dyn JournalStore>, log: &JournalName, from: u64,
 }
 
 /// All entries from `from` on, and whether the journal is closed after them.
-pub async fn read_all(
-    journal: &Arc<dyn JournalStore>,
-    log: &JournalName,
-    from: u64,
-) -> (Vec<Entry>, bool) {
+pub async fn read_all(journal: &Arc<dyn JournalStore>, log: &JournalName, from: u64) -> (Vec<Entry>, bool) {
     let mut all = Vec::new();
     loop {
         let at = Seq(from + u64::try_from(all.len()).unwrap());

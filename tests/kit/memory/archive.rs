@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_domain::event::{DedupKey, EventAddress};
@@ -115,76 +115,99 @@ fn matches(filter: &Filter, facets: &Facets) -> bool {
         && filter.until.is_none_or(|until| facets.created_at < until)
 }
 
-#[async_trait]
 impl Archive for MemoryArchive {
-    async fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> Result<(), Error> {
-        let incidents = incidents
-            .into_iter()
-            .map(|closed| Ok((Facets::of(&closed)?, closed)))
-            .collect::<Result<Vec<_>, Error>>()?;
-        self.writing(|kept| {
-            for (facets, closed) in incidents {
-                kept.put(facets, closed);
-            }
+    fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let incidents = incidents
+                .into_iter()
+                .map(|closed| Ok((Facets::of(&closed)?, closed)))
+                .collect::<Result<Vec<_>, Error>>()?;
+            self.writing(|kept| {
+                for (facets, closed) in incidents {
+                    kept.put(facets, closed);
+                }
+            })
         })
     }
 
-    async fn get(&self, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error> {
-        self.reading(|kept| kept.incidents.get(&number).map(|(_, closed)| closed.as_ref().clone()))
-    }
-
-    async fn by_key(&self, key: &DedupKey, max: usize) -> Result<Vec<IncidentNumber>, Error> {
-        let filter = Filter { key: Some(key.clone()), ..Filter::default() };
-        let sort = Sort { by: SortBy::Number, descending: true, then: None };
-        Ok(self.rows(&filter, sort, max).await?.iter().map(|row| row.number).collect())
-    }
-
-    async fn rows(&self, filter: &Filter, sort: Sort, max: usize) -> Result<Vec<Row>, Error> {
-        self.reading(|kept| {
-            let mut rows: Vec<Row> = kept
-                .matching(filter)
-                .map(|facets| Row {
-                    number: facets.number,
-                    urgency: facets.urgency,
-                    resolved_at: facets.resolved_at,
-                })
-                .collect();
-            rows.sort_by(|a, b| sort.compare(a, b));
-            rows.truncate(max);
-            rows
+    fn get(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
+        Box::pin(async move {
+            self.reading(|kept| kept.incidents.get(&number).map(|(_, closed)| closed.as_ref().clone()))
         })
     }
 
-    async fn latest(&self, services: &[ServiceId]) -> Result<BTreeMap<ServiceId, Timestamp>, Error> {
-        self.reading(|kept| {
-            let mut found = BTreeMap::new();
-            let any = Filter::default();
-            let mut all: Vec<_> = kept.matching(&any).collect();
-            all.sort_by_key(|facets| facets.number);
-            for facets in all.into_iter().filter(|facets| services.contains(&facets.service)) {
-                found.insert(facets.service, facets.created_at);
-            }
-            found
+    fn by_key<'a>(
+        &'a self,
+        key: &'a DedupKey,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>> {
+        Box::pin(async move {
+            let filter = Filter { key: Some(key.clone()), ..Filter::default() };
+            let sort = Sort { by: SortBy::Number, descending: true, then: None };
+            Ok(self.rows(&filter, sort, max).await?.iter().map(|row| row.number).collect())
         })
     }
 
-    async fn count(&self, filter: &Filter) -> Result<u64, Error> {
-        self.reading(|kept| kept.matching(filter).count() as u64)
-    }
-
-    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
-        self.writing(|kept| {
-            for event in events {
-                kept.events.entry(event.address).or_insert(event);
-            }
+    fn rows<'a>(
+        &'a self,
+        filter: &'a Filter,
+        sort: Sort,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<Row>, Error>> {
+        Box::pin(async move {
+            self.reading(|kept| {
+                let mut rows: Vec<Row> = kept
+                    .matching(filter)
+                    .map(|facets| Row {
+                        number: facets.number,
+                        urgency: facets.urgency,
+                        resolved_at: facets.resolved_at,
+                    })
+                    .collect();
+                rows.sort_by(|a, b| sort.compare(a, b));
+                rows.truncate(max);
+                rows
+            })
         })
     }
 
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
-        self.reading(|kept| kept.events.get(&address).cloned())
+    fn latest<'a>(
+        &'a self,
+        services: &'a [ServiceId],
+    ) -> BoxFuture<'a, Result<BTreeMap<ServiceId, Timestamp>, Error>> {
+        Box::pin(async move {
+            self.reading(|kept| {
+                let mut found = BTreeMap::new();
+                let any = Filter::default();
+                let mut all: Vec<_> = kept.matching(&any).collect();
+                all.sort_by_key(|facets| facets.number);
+                for facets in all.into_iter().filter(|facets| services.contains(&facets.service)) {
+                    found.insert(facets.service, facets.created_at);
+                }
+                found
+            })
+        })
     }
 
-    async fn expire(&self, before: Timestamp, max: usize) -> Result<u64, Error> {
-        self.writing(|kept| kept.expire(before, max))
+    fn count<'a>(&'a self, filter: &'a Filter) -> BoxFuture<'a, Result<u64, Error>> {
+        Box::pin(async move { self.reading(|kept| kept.matching(filter).count() as u64) })
+    }
+
+    fn put_events(&self, events: Vec<StoredEvent>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            self.writing(|kept| {
+                for event in events {
+                    kept.events.entry(event.address).or_insert(event);
+                }
+            })
+        })
+    }
+
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>> {
+        Box::pin(async move { self.reading(|kept| kept.events.get(&address).cloned()) })
+    }
+
+    fn expire(&self, before: Timestamp, max: usize) -> BoxFuture<'_, Result<u64, Error>> {
+        Box::pin(async move { self.writing(|kept| kept.expire(before, max)) })
     }
 }

@@ -38,7 +38,8 @@ pub fn find_program(name: &str) -> PathBuf {
         fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten().map(|it| it.path().join("bin"));
     let places = std::env::split_paths(&path).chain(debian).chain([PathBuf::from("/usr/sbin")]);
     let found = places.map(|place| place.join(name)).find(|file| file.is_file());
-    found.unwrap_or_else(|| panic!("`{name}` is not installed: see docs/testing.md")) }
+    found.unwrap_or_else(|| panic!("`{name}` is not installed: see docs/testing.md"))
+}
 
 /// The directory of PostgreSQL's programs.
 fn programs() -> &'static Path {
@@ -106,10 +107,8 @@ fn psql(address: Ipv4Addr, database: &str, sql: &str) -> Result<String, String> 
     let target = format!(
         "host={address} port={PORT} user=postgres dbname={database} connect_timeout=5 sslmode=disable"
     );
-    let output = Command::new(programs().join("psql"))
-        .args(["-XAtq", "-d", &target, "-c", sql])
-        .output()
-        .unwrap();
+    let output =
+        Command::new(programs().join("psql")).args(["-XAtq", "-d", &target, "-c", sql]).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }
@@ -153,7 +152,11 @@ pub struct Server {
 /// One server without a standby for all tests that leave it alone.
 pub fn shared() -> &'static Server {
     static SERVER: OnceLock<Server> = OnceLock::new();
-    SERVER.get_or_init(|| { let server = Server::start(); server.sql(HOSTILE_DEFAULTS); server })
+    SERVER.get_or_init(|| {
+        let server = Server::start();
+        server.sql(HOSTILE_DEFAULTS);
+        server
+    })
 }
 
 impl Server {

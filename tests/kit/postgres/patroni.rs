@@ -23,8 +23,10 @@ pub struct Patroni {
 impl Patroni {
     /// Panics if PostgreSQL, Patroni or etcd is not installed.
     pub fn start() -> Self {
-        for required in ["patroni", "etcd"] { find_program(required); }
-let machine = Machine::new();
+        for required in ["patroni", "etcd"] {
+            find_program(required);
+        }
+        let machine = Machine::new();
         let etcd = new_address();
         let (clients, peers) = (format!("http://{etcd}:12379"), format!("http://{etcd}:12380"));
         let command = format!(

@@ -31,7 +31,11 @@ pub struct Chromium {
 
 impl Chromium {
     /// Panics if Chromium is not installed.
-pub fn start() -> Self { Command::new("chromium").arg("--version").output().expect("`chromium` must be installed: see docs/testing.md");
+    pub fn start() -> Self {
+        Command::new("chromium")
+            .arg("--version")
+            .output()
+            .expect("`chromium` must be installed: see docs/testing.md");
         let (profile, mut command) = (TempDir::new().unwrap(), Command::new("sh"));
         command.args(["-c", START]).env("HOME", profile.path());
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();

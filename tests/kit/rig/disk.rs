@@ -67,4 +67,3 @@ impl Drop for Disk {
         let _ = Command::new("umount").arg("--lazy").arg(self.path()).output();
     }
 }
-

@@ -77,4 +77,3 @@ pub fn outcomes(rig: &Rig, number: u64) -> Vec<(String, String)> {
     let sent = entries.iter().map(|entry| &entry["channel"]["notification"]);
     sent.map(|it| (text(&it["status"]), text(&it["detail"]))).collect()
 }
-

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::{Clock, SharedClock};
 use pd_base::time::Timestamp;
 
@@ -43,7 +43,6 @@ pub(super) struct ProcessClock {
     pub(super) gate: Gate,
 }
 
-#[async_trait]
 impl Clock for ProcessClock {
     fn now(&self) -> Timestamp {
         self.machine.now()
@@ -53,8 +52,10 @@ impl Clock for ProcessClock {
         self.machine.true_clock.monotonic()
     }
 
-    async fn sleep(&self, duration: Duration) {
-        self.machine.true_clock.sleep(duration).await;
-        self.gate.wait_while_frozen().await;
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.machine.true_clock.sleep(duration).await;
+            self.gate.wait_while_frozen().await;
+        })
     }
 }

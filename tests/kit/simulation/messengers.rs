@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_api::answers::{Handled, Wording};
 use pd_base::clock::SharedClock;
 use pd_channels::answers::{Awaited, AwaitedMessage, Poll, Polled, Received};
@@ -118,43 +118,47 @@ impl Messenger {
     }
 }
 
-#[async_trait]
 impl Polled for Messenger {
     fn name(&self) -> Option<&'static str> {
         Some(self.channel.name())
     }
 
-    async fn next(&self, awaited: &Awaited<'_>) -> Poll {
-        self.turn.wait().await;
-        self.clock.sleep(self.chance.millis(2_000, 6_000)).await;
-        let faults = self.town.provider_faults(self.channel);
-        let fails = self.chance.permille(faults.refuses + faults.hangs);
-        let poll = if fails { Poll::failed() } else { self.read(awaited) };
-        self.town.trace.log(machine_name(self.machine), (fails, poll.received.len()), || {
-            let (channel, from, to, count) =
-                (self.channel, awaited.position, &poll.position, poll.received.len());
-            format!("polls {channel:?} from {from:?} to {to:?}, and gets {count}")
-        });
-        self.clock.sleep(self.chance.millis(1, faults.longest_ms)).await;
-        poll
+    fn next<'a>(&'a self, awaited: &'a Awaited<'_>) -> BoxFuture<'a, Poll> {
+        Box::pin(async move {
+            self.turn.wait().await;
+            self.clock.sleep(self.chance.millis(2_000, 6_000)).await;
+            let faults = self.town.provider_faults(self.channel);
+            let fails = self.chance.permille(faults.refuses + faults.hangs);
+            let poll = if fails { Poll::failed() } else { self.read(awaited) };
+            self.town.trace.log(machine_name(self.machine), (fails, poll.received.len()), || {
+                let (channel, from, to, count) =
+                    (self.channel, awaited.position, &poll.position, poll.received.len());
+                format!("polls {channel:?} from {from:?} to {to:?}, and gets {count}")
+            });
+            self.clock.sleep(self.chance.millis(1, faults.longest_ms)).await;
+            poll
+        })
     }
 
-    async fn respond(&self, to: &Received, said: &str) {
-        self.turn.wait().await;
-        self.town.trace.log(machine_name(self.machine), answer_id(to), || {
-            format!("replies to answer {}: {said}", answer_id(to).unwrap_or_default())
-        });
-        confirm(&self.town, self.town.elapsed(), to);
+    fn respond<'a>(&'a self, to: &'a Received, said: &'a str) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            self.turn.wait().await;
+            self.town.trace.log(machine_name(self.machine), answer_id(to), || {
+                format!("replies to answer {}: {said}", answer_id(to).unwrap_or_default())
+            });
+            confirm(&self.town, self.town.elapsed(), to);
+        })
     }
 }
 
 /// Tells writers the result as it is.
 pub(super) struct PlainWording;
 
-#[async_trait]
 impl Wording for PlainWording {
-    async fn reply(&self, _: &Received, handled: &Handled) -> Option<String> {
-        let Handled::Decided(result) = handled else { return None };
-        Some(format!("{:?}", result.effect))
+    fn reply<'a>(&'a self, _: &'a Received, handled: &'a Handled) -> BoxFuture<'a, Option<String>> {
+        Box::pin(async move {
+            let Handled::Decided(result) = handled else { return None };
+            Some(format!("{:?}", result.effect))
+        })
     }
 }

@@ -399,7 +399,6 @@ struct ObservedJob {
     process: Uuid,
 }
 
-#[async_trait::async_trait]
 impl Job for ObservedJob {
     fn name(&self) -> &'static str {
         self.job.name()
@@ -409,12 +408,14 @@ impl Job for ObservedJob {
         self.job.every()
     }
 
-    async fn round(&mut self, pace: &mut Pace) -> Result<(), pacer::Error> {
-        let (name, every) = (self.name(), self.every());
-        self.town.check(|check, trace| check.check_round_start(trace, self.process, name));
-        let done = self.job.round(pace).await;
-        self.town.check(|check, _| check.record_round_end(self.process, name, every));
-        done
+    fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), pacer::Error>> {
+        Box::pin(async move {
+            let (name, every) = (self.name(), self.every());
+            self.town.check(|check, trace| check.check_round_start(trace, self.process, name));
+            let done = self.job.round(pace).await;
+            self.town.check(|check, _| check.record_round_end(self.process, name, every));
+            done
+        })
     }
 }
 
@@ -427,15 +428,17 @@ struct LatestReplica {
     clock: SharedClock,
 }
 
-#[async_trait::async_trait]
 impl LatestState for LatestReplica {
-    async fn latest(&self) -> Option<Arc<State>> {
-        let end = self.journal.extent(&JournalName::incidents()).await.ok()?.next;
-        self.bell.wake(WakeReason::ThisStage);
-        let mut replica = self.incidents.replica.clone();
-        let newer =
-            within(&*self.clock, LATEST_STATE_TIMEOUT, replica.wait_for(|known| known.next >= end)).await?;
-        newer.ok().map(|replica| Arc::clone(&replica.state))
+    fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>> {
+        Box::pin(async move {
+            let end = self.journal.extent(&JournalName::incidents()).await.ok()?.next;
+            self.bell.wake(WakeReason::ThisStage);
+            let mut replica = self.incidents.replica.clone();
+            let newer =
+                within(&*self.clock, LATEST_STATE_TIMEOUT, replica.wait_for(|known| known.next >= end))
+                    .await?;
+            newer.ok().map(|replica| Arc::clone(&replica.state))
+        })
     }
 
     fn consumed(&self, log: &JournalName) -> Seq {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_domain::notify::NotificationId;
 use pd_domain::user::Channel;
@@ -54,35 +54,36 @@ pub(super) struct Provider {
     pub(super) channel: Channel,
 }
 
-#[async_trait]
 impl Transport for Provider {
     fn timeout(&self) -> Duration {
         TIMEOUT
     }
 
-    async fn send(&self, message: &Message) -> Outcome {
-        let (now, who) = (self.clock.now(), self.process);
-        let known = self.town.machine(self.machine, |at| {
-            let life = at.process.as_ref().filter(|life| life.id == who)?;
-            life.stages.as_ref().map(|view| view.incidents.state.borrow().clone())
-        });
-        self.town.check(|check, trace| {
-            check.check_send(trace, who, (self.channel, message), now, known.as_deref())
-        });
-        self.gate.wait_while_frozen().await;
-        let (reply, answer) = oneshot::channel();
-        // What was sent arrives, even if its sender dies.
-        let network =
-            deliver(Arc::clone(&self.town), self.machine, who, self.channel, message.clone(), reply);
-        tokio::spawn(network);
-        let mut heard = OutcomeReport { provider: self, succeeded: false };
-        match answer.await {
-            Ok(outcome) => {
-                heard.succeeded = matches!(outcome, Outcome::Sent { .. } | Outcome::Permanent { .. });
-                outcome
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let (now, who) = (self.clock.now(), self.process);
+            let known = self.town.machine(self.machine, |at| {
+                let life = at.process.as_ref().filter(|life| life.id == who)?;
+                life.stages.as_ref().map(|view| view.incidents.state.borrow().clone())
+            });
+            self.town.check(|check, trace| {
+                check.check_send(trace, who, (self.channel, message), now, known.as_deref())
+            });
+            self.gate.wait_while_frozen().await;
+            let (reply, answer) = oneshot::channel();
+            // What was sent arrives, even if its sender dies.
+            let network =
+                deliver(Arc::clone(&self.town), self.machine, who, self.channel, message.clone(), reply);
+            tokio::spawn(network);
+            let mut heard = OutcomeReport { provider: self, succeeded: false };
+            match answer.await {
+                Ok(outcome) => {
+                    heard.succeeded = matches!(outcome, Outcome::Sent { .. } | Outcome::Permanent { .. });
+                    outcome
+                }
+                Err(_hangs) => std::future::pending().await,
             }
-            Err(_hangs) => std::future::pending().await,
-        }
+        })
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_api::answers::{Intake, Peers, Polling};
 use pd_api::deps::{Commands, SubmitError};
 use pd_base::clock::SharedClock;
@@ -80,20 +80,21 @@ struct OrderedCommands {
     turn: Turn,
 }
 
-#[async_trait]
 impl Commands for OrderedCommands {
-    async fn submit(
+    fn submit(
         &self,
         actor: Actor,
         key: Option<Arc<str>>,
         operation: Operation,
-    ) -> Result<CommandResult, SubmitError> {
-        self.turn.wait().await;
-        let result = self.commands.submit(actor, key, operation).await;
-        self.turn.wait().await;
-        result.map_err(|error| SubmitError::Unavailable {
-            reason: error.to_string(),
-            retry_after: Duration::ZERO,
+    ) -> BoxFuture<'_, Result<CommandResult, SubmitError>> {
+        Box::pin(async move {
+            self.turn.wait().await;
+            let result = self.commands.submit(actor, key, operation).await;
+            self.turn.wait().await;
+            result.map_err(|error| SubmitError::Unavailable {
+                reason: error.to_string(),
+                retry_after: Duration::ZERO,
+            })
         })
     }
 }
@@ -106,29 +107,35 @@ struct ForwardReceiver {
     chance: Rng,
 }
 
-#[async_trait]
 impl Client for ForwardReceiver {
     fn timeout(&self) -> Duration {
         Duration::from_secs(10)
     }
 
-    async fn send(&self, _: &Destination, event: &QueuedEvent, _: &str) -> Option<Outcome> {
-        let Self { town, chance, .. } = self;
-        let faults = town.provider_faults(Channel::Subscription);
-        let unknown = || Outcome::Unknown { reason: "the connection broke".into() };
-        let outcome = if chance.permille(faults.refuses) {
-            Outcome::Retry { reason: "too busy".into(), after: None, todo: None }
-        } else if chance.permille(faults.hangs) {
-            unknown()
-        } else {
-            town.check(|check, trace| check.check_forwarded(trace, self.machine, event));
-            if chance.permille(faults.drops_reply) {
+    fn send<'a>(
+        &'a self,
+        _: &'a Destination,
+        event: &'a QueuedEvent,
+        _: &'a str,
+    ) -> BoxFuture<'a, Option<Outcome>> {
+        Box::pin(async move {
+            let Self { town, chance, .. } = self;
+            let faults = town.provider_faults(Channel::Subscription);
+            let unknown = || Outcome::Unknown { reason: "the connection broke".into() };
+            let outcome = if chance.permille(faults.refuses) {
+                Outcome::Retry { reason: "too busy".into(), after: None, todo: None }
+            } else if chance.permille(faults.hangs) {
                 unknown()
             } else {
-                Outcome::Sent { receipt: "202".into() }
-            }
-        };
-        self.clock.sleep(chance.millis(1, faults.longest_ms)).await;
-        Some(outcome)
+                town.check(|check, trace| check.check_forwarded(trace, self.machine, event));
+                if chance.permille(faults.drops_reply) {
+                    unknown()
+                } else {
+                    Outcome::Sent { receipt: "202".into() }
+                }
+            };
+            self.clock.sleep(chance.millis(1, faults.longest_ms)).await;
+            Some(outcome)
+        })
     }
 }

@@ -5,6 +5,7 @@ use crate::notify::fixture;
 use std::sync::atomic::AtomicUsize;
 
 use super::*;
+use futures_util::future::BoxFuture;
 use pd_base::clock::VirtualClock;
 use pd_base::time::Timestamp;
 
@@ -12,14 +13,15 @@ use pd_base::time::Timestamp;
 #[derive(Default)]
 struct Half(AtomicUsize);
 
-#[async_trait]
 impl EventSource for Half {
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, journal::Error> {
-        self.0.fetch_add(1, Ordering::Relaxed);
-        if !address.seq.is_multiple_of(2) {
-            std::future::pending::<()>().await;
-        }
-        Ok(Some(StoredEvent { address, accepted_at: Timestamp::from_millis(0), body: "{}".into() }))
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>> {
+        Box::pin(async move {
+            self.0.fetch_add(1, Ordering::Relaxed);
+            if !address.seq.is_multiple_of(2) {
+                std::future::pending::<()>().await;
+            }
+            Ok(Some(StoredEvent { address, accepted_at: Timestamp::from_millis(0), body: "{}".into() }))
+        })
     }
 }
 

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
-use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 
@@ -53,19 +52,20 @@ struct Fake {
     most: AtomicUsize,
 }
 
-#[async_trait]
 impl Transport for Fake {
     fn timeout(&self) -> Duration {
         self.timeout
     }
 
-    async fn send(&self, message: &Message) -> transport::Outcome {
-        self.seen.lock().unwrap().push(message.clone());
-        self.most.fetch_max(self.now.fetch_add(1, SeqCst) + 1, SeqCst);
-        let (pause, outcome) = (self.answer)(message);
-        tokio::time::sleep(pause).await;
-        self.now.fetch_sub(1, SeqCst);
-        outcome
+    fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, transport::Outcome> {
+        Box::pin(async move {
+            self.seen.lock().unwrap().push(message.clone());
+            self.most.fetch_max(self.now.fetch_add(1, SeqCst) + 1, SeqCst);
+            let (pause, outcome) = (self.answer)(message);
+            tokio::time::sleep(pause).await;
+            self.now.fetch_sub(1, SeqCst);
+            outcome
+        })
     }
 }
 

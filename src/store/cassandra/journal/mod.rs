@@ -28,7 +28,6 @@ mod truncate;
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
@@ -58,10 +57,9 @@ impl CassandraJournalStore {
     }
 }
 
-#[async_trait]
 impl SharedJournals for CassandraJournalStore {
-    async fn begin_at(&self, log: &JournalName, first: Seq) -> Result<(), Error> {
-        self.start_at(log, first).await
+    fn begin_at<'a>(&'a self, log: &'a JournalName, first: Seq) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(self.start_at(log, first))
     }
 }
 
@@ -80,59 +78,77 @@ impl From<Failure> for Error {
     }
 }
 
-#[async_trait]
 impl JournalStore for CassandraJournalStore {
-    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
-        self.append_entry(log, at, entry).await
+    fn append<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        entry: Entry,
+    ) -> BoxFuture<'a, Result<AppendResult, Error>> {
+        Box::pin(self.append_entry(log, at, entry))
     }
 
-    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
-        self.read_run(log, from, bytes_max).await
+    fn read<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>> {
+        Box::pin(self.read_run(log, from, bytes_max))
     }
 
-    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
-        self.find_extent(log).await
+    fn extent<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Extent, Error>> {
+        Box::pin(self.find_extent(log))
     }
 
-    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
-        self.registered().await
+    fn journals(&self) -> BoxFuture<'_, Result<Vec<JournalName>, Error>> {
+        Box::pin(self.registered())
     }
 
-    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
-        self.truncate_segments(log, below).await
+    fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(self.truncate_segments(log, below))
     }
 
-    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
-        self.seal_tail(log).await
+    fn close<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(self.seal_tail(log))
     }
 
-    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
-        self.drop_journal(log).await
+    fn drop_closed<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(self.drop_journal(log))
     }
 
-    async fn put_snapshot_part(
-        &self,
-        log: &JournalName,
+    fn put_snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
         at: Seq,
         part: u32,
         bytes: Bytes,
-    ) -> Result<(), Error> {
-        self.put_part(log, at, part, bytes).await
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(self.put_part(log, at, part, bytes))
     }
 
-    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
-        self.seal_parts(log, snapshot).await
+    fn seal_snapshot<'a>(
+        &'a self,
+        log: &'a JournalName,
+        snapshot: Snapshot,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(self.seal_parts(log, snapshot))
     }
 
-    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
-        self.sealed_snapshots(log).await
+    fn snapshots<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Vec<Snapshot>, Error>> {
+        Box::pin(self.sealed_snapshots(log))
     }
 
-    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
-        self.sealed_part(log, at, part).await
+    fn snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        part: u32,
+    ) -> BoxFuture<'a, Result<Option<Bytes>, Error>> {
+        Box::pin(self.sealed_part(log, at, part))
     }
 
-    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
-        self.drop_parts(log, below).await
+    fn drop_snapshots<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(self.drop_parts(log, below))
     }
 }

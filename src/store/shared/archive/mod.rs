@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
@@ -87,43 +87,58 @@ impl SharedArchive {
     }
 }
 
-#[async_trait]
 impl Archive for SharedArchive {
-    async fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> Result<(), Error> {
-        let facets = incidents.iter().map(|closed| Facets::of(closed)).collect::<Result<Vec<_>, _>>()?;
-        self.put_incidents(incidents, facets).await
+    fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let facets = incidents.iter().map(|closed| Facets::of(closed)).collect::<Result<Vec<_>, _>>()?;
+            self.put_incidents(incidents, facets).await
+        })
     }
 
-    async fn get(&self, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error> {
-        self.get_incident(number).await
+    fn get(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
+        Box::pin(self.get_incident(number))
     }
 
-    async fn by_key(&self, key: &DedupKey, max: usize) -> Result<Vec<IncidentNumber>, Error> {
-        let catalog = self.recent_catalog().await?;
-        self.keyed(&catalog, key, max).await
+    fn by_key<'a>(
+        &'a self,
+        key: &'a DedupKey,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>> {
+        Box::pin(async move {
+            let catalog = self.recent_catalog().await?;
+            self.keyed(&catalog, key, max).await
+        })
     }
 
-    async fn rows(&self, filter: &Filter, sort: Sort, max: usize) -> Result<Vec<Row>, Error> {
-        self.query(filter, |query| query.rows(sort, max)).await
+    fn rows<'a>(
+        &'a self,
+        filter: &'a Filter,
+        sort: Sort,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<Row>, Error>> {
+        Box::pin(async move { self.query(filter, |query| query.rows(sort, max)).await })
     }
 
-    async fn latest(&self, services: &[ServiceId]) -> Result<BTreeMap<ServiceId, Timestamp>, Error> {
-        self.query(&Filter::default(), |query| query.latest(services)).await
+    fn latest<'a>(
+        &'a self,
+        services: &'a [ServiceId],
+    ) -> BoxFuture<'a, Result<BTreeMap<ServiceId, Timestamp>, Error>> {
+        Box::pin(async move { self.query(&Filter::default(), |query| query.latest(services)).await })
     }
 
-    async fn count(&self, filter: &Filter) -> Result<u64, Error> {
-        self.query(filter, |query| query.count()).await
+    fn count<'a>(&'a self, filter: &'a Filter) -> BoxFuture<'a, Result<u64, Error>> {
+        Box::pin(async move { self.query(filter, |query| query.count()).await })
     }
 
-    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
-        self.store_events(events).await
+    fn put_events(&self, events: Vec<StoredEvent>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(self.store_events(events))
     }
 
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
-        self.tables.event(address).await
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>> {
+        Box::pin(self.tables.event(address))
     }
 
-    async fn expire(&self, before: Timestamp, max: usize) -> Result<u64, Error> {
-        self.expire_both(before, max).await
+    fn expire(&self, before: Timestamp, max: usize) -> BoxFuture<'_, Result<u64, Error>> {
+        Box::pin(self.expire_both(before, max))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use pd_domain::event::{DedupKey, EventAddress};
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{ClosedIncident, StoredEvent};
@@ -15,39 +15,45 @@ use crate::journal::Error;
 /// The id of the entry that names a document, and the incident's number.
 pub(crate) type DocumentKey = (Uuid, IncidentNumber);
 
-#[async_trait]
 pub(crate) trait ArchiveTables: Send + Sync {
     /// Stores documents with their keys, under the id of the entry that will name them.
-    async fn put_documents(&self, put: Uuid, documents: &[(&Facets, &ClosedIncident)]) -> Result<(), Error>;
+    fn put_documents<'a>(
+        &'a self,
+        put: Uuid,
+        documents: &'a [(&'a Facets, &'a ClosedIncident)],
+    ) -> BoxFuture<'a, Result<(), Error>>;
 
-    async fn document(&self, key: DocumentKey) -> Result<Option<ClosedIncident>, Error>;
+    fn document(&self, key: DocumentKey) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>>;
 
     /// Deletes documents with their keys.
-    async fn delete_documents(&self, keys: Vec<DocumentKey>) -> Result<(), Error>;
+    fn delete_documents(&self, keys: Vec<DocumentKey>) -> BoxFuture<'_, Result<(), Error>>;
 
     /// The newest `max` incidents with this key among the current documents, newest first.
-    async fn keyed(
-        &self,
-        key: &DedupKey,
+    fn keyed<'a>(
+        &'a self,
+        key: &'a DedupKey,
         max: usize,
-        is_current: &(dyn Fn(DocumentKey) -> bool + Sync),
-    ) -> Result<Vec<IncidentNumber>, Error>;
+        is_current: &'a (dyn Fn(DocumentKey) -> bool + Sync),
+    ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>>;
 
     /// Which events of these entries, each given by door and slot, are durably stored.
-    async fn stored_events(&self, entries: BTreeSet<(Uuid, u64)>) -> Result<BTreeSet<EventAddress>, Error>;
+    fn stored_events(
+        &self,
+        entries: BTreeSet<(Uuid, u64)>,
+    ) -> BoxFuture<'_, Result<BTreeSet<EventAddress>, Error>>;
 
-    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error>;
+    fn put_events(&self, events: Vec<StoredEvent>) -> BoxFuture<'_, Result<(), Error>>;
 
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error>;
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>>;
 
     /// The first `limit` events of a day that follow `after` and were accepted before `before_ms`, in order.
-    async fn events_of_day(
+    fn events_of_day(
         &self,
         day: i32,
         after: EventPosition,
         before_ms: i64,
         limit: i32,
-    ) -> Result<Vec<EventPosition>, Error>;
+    ) -> BoxFuture<'_, Result<Vec<EventPosition>, Error>>;
 
-    async fn delete_events(&self, events: &[EventPosition]) -> Result<(), Error>;
+    fn delete_events<'a>(&'a self, events: &'a [EventPosition]) -> BoxFuture<'a, Result<(), Error>>;
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use async_trait::async_trait;
+use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 
 pub use self::error::OpenError;
@@ -146,58 +146,81 @@ impl Drop for SqliteArchive {
     }
 }
 
-#[async_trait]
 impl Archive for SqliteArchive {
-    async fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> Result<(), Error> {
-        if incidents.is_empty() {
-            return Ok(());
-        }
-        let rows = incidents.iter().map(|closed| row(closed)).collect::<Result<Vec<_>, _>>()?;
-        self.write(Work::Put(rows)).await.map(drop)
+    fn put(&self, incidents: Vec<Arc<ClosedIncident>>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            if incidents.is_empty() {
+                return Ok(());
+            }
+            let rows = incidents.iter().map(|closed| row(closed)).collect::<Result<Vec<_>, _>>()?;
+            self.write(Work::Put(rows)).await.map(drop)
+        })
     }
 
-    async fn get(&self, number: IncidentNumber) -> Result<Option<ClosedIncident>, Error> {
-        let Some(body) = self.read(move |connection| reader::document(connection, number)).await? else {
-            return Ok(None);
-        };
-        let document = serde_json::from_slice(&body);
-        document.map(Some).map_err(|error| Error::Damaged(format!("the archived incident {number}: {error}")))
+    fn get(&self, number: IncidentNumber) -> BoxFuture<'_, Result<Option<ClosedIncident>, Error>> {
+        Box::pin(async move {
+            let Some(body) = self.read(move |connection| reader::document(connection, number)).await? else {
+                return Ok(None);
+            };
+            let document = serde_json::from_slice(&body);
+            document
+                .map(Some)
+                .map_err(|error| Error::Damaged(format!("the archived incident {number}: {error}")))
+        })
     }
 
-    async fn by_key(&self, key: &DedupKey, max: usize) -> Result<Vec<IncidentNumber>, Error> {
-        let key = key.clone();
-        self.read(move |connection| reader::by_key(connection, &key, max)).await
+    fn by_key<'a>(
+        &'a self,
+        key: &'a DedupKey,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<IncidentNumber>, Error>> {
+        Box::pin(async move {
+            let key = key.clone();
+            self.read(move |connection| reader::by_key(connection, &key, max)).await
+        })
     }
 
-    async fn rows(&self, filter: &Filter, sort: Sort, max: usize) -> Result<Vec<Row>, Error> {
-        self.query(filter, move |query| query.rows(sort, max)).await
+    fn rows<'a>(
+        &'a self,
+        filter: &'a Filter,
+        sort: Sort,
+        max: usize,
+    ) -> BoxFuture<'a, Result<Vec<Row>, Error>> {
+        Box::pin(async move { self.query(filter, move |query| query.rows(sort, max)).await })
     }
 
-    async fn latest(&self, services: &[ServiceId]) -> Result<BTreeMap<ServiceId, Timestamp>, Error> {
-        let (filter, services) = (Filter::default(), services.to_vec());
-        self.query(&filter, move |query| query.latest(&services)).await
+    fn latest<'a>(
+        &'a self,
+        services: &'a [ServiceId],
+    ) -> BoxFuture<'a, Result<BTreeMap<ServiceId, Timestamp>, Error>> {
+        Box::pin(async move {
+            let (filter, services) = (Filter::default(), services.to_vec());
+            self.query(&filter, move |query| query.latest(&services)).await
+        })
     }
 
-    async fn count(&self, filter: &Filter) -> Result<u64, Error> {
-        self.query(filter, |query| query.count()).await
+    fn count<'a>(&'a self, filter: &'a Filter) -> BoxFuture<'a, Result<u64, Error>> {
+        Box::pin(async move { self.query(filter, |query| query.count()).await })
     }
 
-    async fn put_events(&self, events: Vec<StoredEvent>) -> Result<(), Error> {
-        if events.is_empty() {
-            return Ok(());
-        }
-        for StoredEvent { address, .. } in &events {
-            stored(address.seq).map_err(|error| Error::Invalid(format!("event {address}: {error}")))?;
-        }
-        self.write(Work::Events(events)).await.map(drop)
+    fn put_events(&self, events: Vec<StoredEvent>) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            if events.is_empty() {
+                return Ok(());
+            }
+            for StoredEvent { address, .. } in &events {
+                stored(address.seq).map_err(|error| Error::Invalid(format!("event {address}: {error}")))?;
+            }
+            self.write(Work::Events(events)).await.map(drop)
+        })
     }
 
-    async fn event(&self, address: EventAddress) -> Result<Option<StoredEvent>, Error> {
-        self.read(move |connection| reader::event(connection, address)).await
+    fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, Error>> {
+        Box::pin(async move { self.read(move |connection| reader::event(connection, address)).await })
     }
 
-    async fn expire(&self, before: Timestamp, max: usize) -> Result<u64, Error> {
-        self.write(Work::Expire { before, max }).await
+    fn expire(&self, before: Timestamp, max: usize) -> BoxFuture<'_, Result<u64, Error>> {
+        Box::pin(async move { self.write(Work::Expire { before, max }).await })
     }
 }
 

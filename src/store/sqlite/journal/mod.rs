@@ -25,8 +25,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
-use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::disk;
 use pd_base::lockfile::Lockfile;
@@ -260,102 +260,138 @@ impl Drop for SqliteStore {
     }
 }
 
-#[async_trait]
 impl JournalStore for SqliteStore {
-    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
-        // Here rather than in the writer, which all journals wait for.
-        let packed = self.packs.load(Ordering::Relaxed).then(|| pack(&entry.body));
-        let packed = packed.filter(|packed| packed.len() < entry.body.len());
-        // A repeated old entry would be the start of a run that the tail does not continue.
-        let is_new = self.journal(log).is_none_or(|known| at >= known.extent.next);
-        let (kept, bytes) = (entry.clone(), entry.body.len());
-        let result = self
-            .write(log, bytes, move |batch, log| batch.append(log, at, &entry, packed.as_deref()))
-            .await?;
-        if is_new && matches!(result, AppendResult::Appended) {
-            self.tail.lock().insert((at, log.clone()), kept, bytes);
-        }
-        Ok(result)
+    fn append<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        entry: Entry,
+    ) -> BoxFuture<'a, Result<AppendResult, Error>> {
+        Box::pin(async move {
+            // Here rather than in the writer, which all journals wait for.
+            let packed = self.packs.load(Ordering::Relaxed).then(|| pack(&entry.body));
+            let packed = packed.filter(|packed| packed.len() < entry.body.len());
+            // A repeated old entry would be the start of a run that the tail does not continue.
+            let is_new = self.journal(log).is_none_or(|known| at >= known.extent.next);
+            let (kept, bytes) = (entry.clone(), entry.body.len());
+            let result = self
+                .write(log, bytes, move |batch, log| batch.append(log, at, &entry, packed.as_deref()))
+                .await?;
+            if is_new && matches!(result, AppendResult::Appended) {
+                self.tail.lock().insert((at, log.clone()), kept, bytes);
+            }
+            Ok(result)
+        })
     }
 
-    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
-        let Some(JournalState { id, extent, .. }) = self.journal(log) else {
-            return Ok(Extent::default().run(from, Vec::new()));
-        };
-        if from < extent.first {
-            return Ok(ReadResult::Truncated { first: extent.first });
-        }
-        if from >= extent.next {
-            return Ok(extent.run(from, Vec::new()));
-        }
-        let recent = self.run_in_tail(log, from, bytes_max);
-        if !recent.is_empty() {
-            return Ok(extent.run(from, recent));
-        }
-        let (first, entries) = self.query(move |conn| reader::run_of(conn, id, from, bytes_max)).await?;
-        if from < first {
-            return Ok(ReadResult::Truncated { first });
-        }
-        if entries.is_empty() {
-            return Err(reader::missing(log, from));
-        }
-        Ok(extent.run(from, entries))
+    fn read<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>> {
+        Box::pin(async move {
+            let Some(JournalState { id, extent, .. }) = self.journal(log) else {
+                return Ok(Extent::default().run(from, Vec::new()));
+            };
+            if from < extent.first {
+                return Ok(ReadResult::Truncated { first: extent.first });
+            }
+            if from >= extent.next {
+                return Ok(extent.run(from, Vec::new()));
+            }
+            let recent = self.run_in_tail(log, from, bytes_max);
+            if !recent.is_empty() {
+                return Ok(extent.run(from, recent));
+            }
+            let (first, entries) = self.query(move |conn| reader::run_of(conn, id, from, bytes_max)).await?;
+            if from < first {
+                return Ok(ReadResult::Truncated { first });
+            }
+            if entries.is_empty() {
+                return Err(reader::missing(log, from));
+            }
+            Ok(extent.run(from, entries))
+        })
     }
 
-    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
-        Ok(self.journal(log).map_or_else(Extent::default, |log| log.extent))
+    fn extent<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Extent, Error>> {
+        Box::pin(async move { Ok(self.journal(log).map_or_else(Extent::default, |log| log.extent)) })
     }
 
-    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
-        Ok(tables::names(&self.journals.borrow()))
+    fn journals(&self) -> BoxFuture<'_, Result<Vec<JournalName>, Error>> {
+        Box::pin(async move { Ok(tables::names(&self.journals.borrow())) })
     }
 
-    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
-        let first = self.write(log, 0, move |batch, log| batch.truncate(log, below)).await?;
-        self.sweep(log).await?;
-        Ok(first)
+    fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move {
+            let first = self.write(log, 0, move |batch, log| batch.truncate(log, below)).await?;
+            self.sweep(log).await?;
+            Ok(first)
+        })
     }
 
-    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
-        self.write(log, 0, |batch, log| batch.close(log)).await
+    fn close<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move { self.write(log, 0, |batch, log| batch.close(log)).await })
     }
 
-    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
-        self.write(log, 0, |batch, log| batch.drop_closed(log)).await?;
-        self.drop_snapshots(log, Seq(u64::MAX)).await?;
-        self.sweep(log).await
+    fn drop_closed<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            self.write(log, 0, |batch, log| batch.drop_closed(log)).await?;
+            self.drop_snapshots(log, Seq(u64::MAX)).await?;
+            self.sweep(log).await
+        })
     }
 
-    async fn put_snapshot_part(
-        &self,
-        log: &JournalName,
+    fn put_snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
         at: Seq,
         part: u32,
         bytes: Bytes,
-    ) -> Result<(), Error> {
-        self.write(log, bytes.len(), move |batch, log| batch.put_part(log, at, part, &bytes)).await
-    }
-
-    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
-        self.write(log, 0, move |batch, log| batch.seal_snapshot(log, &snapshot)).await
-    }
-
-    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
-        let Some(JournalState { id, .. }) = self.journal(log) else { return Ok(Vec::new()) };
-        self.query(move |conn| tables::snapshots(conn, id)).await
-    }
-
-    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
-        let Some(JournalState { id, .. }) = self.journal(log) else { return Ok(None) };
-        self.query(move |conn| {
-            let moment = conn.unchecked_transaction()?;
-            tables::sealed_part(&moment, id, at, part)
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            self.write(log, bytes.len(), move |batch, log| batch.put_part(log, at, part, &bytes)).await
         })
-        .await
     }
 
-    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
-        while self.write(log, 0, move |batch, log| batch.drop_snapshots(log, below)).await? {}
-        Ok(())
+    fn seal_snapshot<'a>(
+        &'a self,
+        log: &'a JournalName,
+        snapshot: Snapshot,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(
+            async move { self.write(log, 0, move |batch, log| batch.seal_snapshot(log, &snapshot)).await },
+        )
+    }
+
+    fn snapshots<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Vec<Snapshot>, Error>> {
+        Box::pin(async move {
+            let Some(JournalState { id, .. }) = self.journal(log) else { return Ok(Vec::new()) };
+            self.query(move |conn| tables::snapshots(conn, id)).await
+        })
+    }
+
+    fn snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        part: u32,
+    ) -> BoxFuture<'a, Result<Option<Bytes>, Error>> {
+        Box::pin(async move {
+            let Some(JournalState { id, .. }) = self.journal(log) else { return Ok(None) };
+            self.query(move |conn| {
+                let moment = conn.unchecked_transaction()?;
+                tables::sealed_part(&moment, id, at, part)
+            })
+            .await
+        })
+    }
+
+    fn drop_snapshots<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            while self.write(log, 0, move |batch, log| batch.drop_snapshots(log, below)).await? {}
+            Ok(())
+        })
     }
 }

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use pd_base::mutex::Mutex;
 use rusqlite::Connection;
 
@@ -50,62 +50,90 @@ fn read_only<T>() -> Result<T, Error> {
     Err(Error::Invalid("the store is open read-only".to_owned()))
 }
 
-#[async_trait]
 impl JournalStore for ReadOnlyStore {
-    async fn append(&self, _: &JournalName, _: Seq, _: Entry) -> Result<AppendResult, Error> {
-        read_only()
+    fn append<'a>(
+        &'a self,
+        _: &'a JournalName,
+        _: Seq,
+        _: Entry,
+    ) -> BoxFuture<'a, Result<AppendResult, Error>> {
+        Box::pin(async move { read_only() })
     }
 
-    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
-        let Some(JournalState { id, extent, .. }) = self.journals.get(log).copied() else {
-            return Ok(Extent::default().run(from, Vec::new()));
-        };
-        if from < extent.first {
-            return Ok(ReadResult::Truncated { first: extent.first });
-        }
-        let entries = self.read(|conn| tables::run_from(conn, id, from, bytes_max))?;
-        Ok(extent.run(from, entries))
+    fn read<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>> {
+        Box::pin(async move {
+            let Some(JournalState { id, extent, .. }) = self.journals.get(log).copied() else {
+                return Ok(Extent::default().run(from, Vec::new()));
+            };
+            if from < extent.first {
+                return Ok(ReadResult::Truncated { first: extent.first });
+            }
+            let entries = self.read(|conn| tables::run_from(conn, id, from, bytes_max))?;
+            Ok(extent.run(from, entries))
+        })
     }
 
-    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
-        Ok(self.journals.get(log).map_or_else(Extent::default, |log| log.extent))
+    fn extent<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Extent, Error>> {
+        Box::pin(async move { Ok(self.journals.get(log).map_or_else(Extent::default, |log| log.extent)) })
     }
 
-    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
-        Ok(tables::names(&self.journals))
+    fn journals(&self) -> BoxFuture<'_, Result<Vec<JournalName>, Error>> {
+        Box::pin(async move { Ok(tables::names(&self.journals)) })
     }
 
-    async fn truncate(&self, _: &JournalName, _: Seq) -> Result<Seq, Error> {
-        read_only()
+    fn truncate<'a>(&'a self, _: &'a JournalName, _: Seq) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move { read_only() })
     }
 
-    async fn close(&self, _: &JournalName) -> Result<Seq, Error> {
-        read_only()
+    fn close<'a>(&'a self, _: &'a JournalName) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move { read_only() })
     }
 
-    async fn drop_closed(&self, _: &JournalName) -> Result<(), Error> {
-        read_only()
+    fn drop_closed<'a>(&'a self, _: &'a JournalName) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { read_only() })
     }
 
-    async fn put_snapshot_part(&self, _: &JournalName, _: Seq, _: u32, _: Bytes) -> Result<(), Error> {
-        read_only()
+    fn put_snapshot_part<'a>(
+        &'a self,
+        _: &'a JournalName,
+        _: Seq,
+        _: u32,
+        _: Bytes,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { read_only() })
     }
 
-    async fn seal_snapshot(&self, _: &JournalName, _: Snapshot) -> Result<(), Error> {
-        read_only()
+    fn seal_snapshot<'a>(&'a self, _: &'a JournalName, _: Snapshot) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { read_only() })
     }
 
-    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
-        let Some(JournalState { id, .. }) = self.journals.get(log).copied() else { return Ok(Vec::new()) };
-        self.read(|conn| tables::snapshots(conn, id))
+    fn snapshots<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Vec<Snapshot>, Error>> {
+        Box::pin(async move {
+            let Some(JournalState { id, .. }) = self.journals.get(log).copied() else {
+                return Ok(Vec::new());
+            };
+            self.read(|conn| tables::snapshots(conn, id))
+        })
     }
 
-    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
-        let Some(JournalState { id, .. }) = self.journals.get(log).copied() else { return Ok(None) };
-        self.read(|conn| tables::sealed_part(conn, id, at, part))
+    fn snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        part: u32,
+    ) -> BoxFuture<'a, Result<Option<Bytes>, Error>> {
+        Box::pin(async move {
+            let Some(JournalState { id, .. }) = self.journals.get(log).copied() else { return Ok(None) };
+            self.read(|conn| tables::sealed_part(conn, id, at, part))
+        })
     }
 
-    async fn drop_snapshots(&self, _: &JournalName, _: Seq) -> Result<(), Error> {
-        read_only()
+    fn drop_snapshots<'a>(&'a self, _: &'a JournalName, _: Seq) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { read_only() })
     }
 }

@@ -12,8 +12,8 @@ use std::fmt;
 use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
-use async_trait::async_trait;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use pd_base::clock::{SharedClock, SystemClock};
 use pd_base::mutex::Mutex;
 use pd_store::journal::{
@@ -235,78 +235,122 @@ fn shorten(read: ReadResult, shown: usize) -> ReadResult {
     }
 }
 
-#[async_trait]
 impl JournalStore for MemoryStoreHandle {
     fn segment_slots(&self) -> u64 {
         self.store.segment
     }
 
-    async fn append(&self, log: &JournalName, at: Seq, entry: Entry) -> Result<AppendResult, Error> {
-        let name = log.clone();
-        self.write(OpKind::Append, log, at, move |state| state.append(&name, at, &entry)).await
-    }
-
-    async fn read(&self, log: &JournalName, from: Seq, bytes_max: usize) -> Result<ReadResult, Error> {
-        self.read_with(OpKind::Read, Some(log), from, |state, shown| {
-            shorten(state.read(log, from, bytes_max), shown)
+    fn append<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        entry: Entry,
+    ) -> BoxFuture<'a, Result<AppendResult, Error>> {
+        Box::pin(async move {
+            let name = log.clone();
+            self.write(OpKind::Append, log, at, move |state| state.append(&name, at, &entry)).await
         })
-        .await
     }
 
-    async fn extent(&self, log: &JournalName) -> Result<Extent, Error> {
-        self.read_with(OpKind::Extent, Some(log), Seq::FIRST, |state, _| state.extent(log)).await
+    fn read<'a>(
+        &'a self,
+        log: &'a JournalName,
+        from: Seq,
+        bytes_max: usize,
+    ) -> BoxFuture<'a, Result<ReadResult, Error>> {
+        Box::pin(async move {
+            self.read_with(OpKind::Read, Some(log), from, |state, shown| {
+                shorten(state.read(log, from, bytes_max), shown)
+            })
+            .await
+        })
     }
 
-    async fn journals(&self) -> Result<Vec<JournalName>, Error> {
-        self.read_with(OpKind::Extent, None, Seq::FIRST, |state, _| state.names()).await
+    fn extent<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Extent, Error>> {
+        Box::pin(async move {
+            self.read_with(OpKind::Extent, Some(log), Seq::FIRST, |state, _| state.extent(log)).await
+        })
     }
 
-    async fn truncate(&self, log: &JournalName, below: Seq) -> Result<Seq, Error> {
-        let (name, segment) = (log.clone(), self.store.segment);
-        self.write(OpKind::Truncate, log, below, move |state| Ok(state.truncate(&name, below, segment))).await
+    fn journals(&self) -> BoxFuture<'_, Result<Vec<JournalName>, Error>> {
+        Box::pin(
+            async move { self.read_with(OpKind::Extent, None, Seq::FIRST, |state, _| state.names()).await },
+        )
     }
 
-    async fn close(&self, log: &JournalName) -> Result<Seq, Error> {
-        let name = log.clone();
-        self.write(OpKind::Close, log, Seq::FIRST, move |state| Ok(state.close(&name))).await
+    fn truncate<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move {
+            let (name, segment) = (log.clone(), self.store.segment);
+            self.write(OpKind::Truncate, log, below, move |state| Ok(state.truncate(&name, below, segment)))
+                .await
+        })
     }
 
-    async fn drop_closed(&self, log: &JournalName) -> Result<(), Error> {
-        let name = log.clone();
-        self.write(OpKind::DropClosed, log, Seq::FIRST, move |state| state.drop_closed(&name)).await
+    fn close<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Seq, Error>> {
+        Box::pin(async move {
+            let name = log.clone();
+            self.write(OpKind::Close, log, Seq::FIRST, move |state| Ok(state.close(&name))).await
+        })
     }
 
-    async fn put_snapshot_part(
-        &self,
-        log: &JournalName,
+    fn drop_closed<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let name = log.clone();
+            self.write(OpKind::DropClosed, log, Seq::FIRST, move |state| state.drop_closed(&name)).await
+        })
+    }
+
+    fn put_snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
         at: Seq,
         part: u32,
         bytes: Bytes,
-    ) -> Result<(), Error> {
-        let name = log.clone();
-        let put = move |state: &mut State| state.put_part(&name, at, part, bytes.clone());
-        self.write(OpKind::WriteSnapshot, log, at, put).await
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let name = log.clone();
+            let put = move |state: &mut State| state.put_part(&name, at, part, bytes.clone());
+            self.write(OpKind::WriteSnapshot, log, at, put).await
+        })
     }
 
-    async fn seal_snapshot(&self, log: &JournalName, snapshot: Snapshot) -> Result<(), Error> {
-        let (name, at) = (log.clone(), snapshot.at);
-        self.write(OpKind::WriteSnapshot, log, at, move |state| state.seal_snapshot(&name, &snapshot)).await
+    fn seal_snapshot<'a>(
+        &'a self,
+        log: &'a JournalName,
+        snapshot: Snapshot,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let (name, at) = (log.clone(), snapshot.at);
+            self.write(OpKind::WriteSnapshot, log, at, move |state| state.seal_snapshot(&name, &snapshot))
+                .await
+        })
     }
 
-    async fn snapshots(&self, log: &JournalName) -> Result<Vec<Snapshot>, Error> {
-        self.read_with(OpKind::ReadSnapshot, Some(log), Seq::FIRST, |state, _| state.snapshots(log)).await
+    fn snapshots<'a>(&'a self, log: &'a JournalName) -> BoxFuture<'a, Result<Vec<Snapshot>, Error>> {
+        Box::pin(async move {
+            self.read_with(OpKind::ReadSnapshot, Some(log), Seq::FIRST, |state, _| state.snapshots(log)).await
+        })
     }
 
-    async fn snapshot_part(&self, log: &JournalName, at: Seq, part: u32) -> Result<Option<Bytes>, Error> {
-        self.read_with(OpKind::ReadSnapshot, Some(log), at, |state, _| state.part(log, at, part)).await
+    fn snapshot_part<'a>(
+        &'a self,
+        log: &'a JournalName,
+        at: Seq,
+        part: u32,
+    ) -> BoxFuture<'a, Result<Option<Bytes>, Error>> {
+        Box::pin(async move {
+            self.read_with(OpKind::ReadSnapshot, Some(log), at, |state, _| state.part(log, at, part)).await
+        })
     }
 
-    async fn drop_snapshots(&self, log: &JournalName, below: Seq) -> Result<(), Error> {
-        let name = log.clone();
-        let dropping = move |state: &mut State| {
-            state.drop_snapshots(&name, below);
-            Ok(())
-        };
-        self.write(OpKind::WriteSnapshot, log, below, dropping).await
+    fn drop_snapshots<'a>(&'a self, log: &'a JournalName, below: Seq) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let name = log.clone();
+            let dropping = move |state: &mut State| {
+                state.drop_snapshots(&name, below);
+                Ok(())
+            };
+            self.write(OpKind::WriteSnapshot, log, below, dropping).await
+        })
     }
 }
