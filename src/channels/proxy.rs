@@ -2,13 +2,24 @@
 
 use std::fmt;
 use std::net::IpAddr;
+use std::sync::{Arc, LazyLock};
 
 use pd_base::config::{Cidr, Section};
 use pd_pipeline::notify::transport::Outcome;
 use reqwest::{ClientBuilder, StatusCode};
+use rustls::ClientConfig;
+use rustls::crypto::aws_lc_rs;
+use rustls_platform_verifier::BuilderVerifierExt as _;
 use url::{Host, Url};
 
 const EXPECTED: &str = "expected the URL of an HTTP proxy, such as \"http://proxy.example.com:3128\"";
+
+/// Shared by all clients, because parsing the system's root certificates for each one dominated startup.
+static SYSTEM_TLS: LazyLock<Option<ClientConfig>> = LazyLock::new(|| {
+    let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
+    let builder = builder.with_safe_default_protocol_versions().ok()?;
+    Some(builder.with_platform_verifier().ok()?.with_no_client_auth())
+});
 
 /// [`Proxy::default`] is no proxy.
 #[derive(Clone, Debug, Default)]
@@ -89,8 +100,22 @@ impl Proxy {
 
     /// Every HTTP client of the server begins with this.
     pub fn client_builder(&self) -> ClientBuilder {
-        let builder =
+        self.builder_with_alpn(&["h2", "http/1.1"])
+    }
+
+    /// Use this instead of [`ClientBuilder::http1_only`] alone, which does not change what the TLS handshake offers.
+    pub(crate) fn http1_client_builder(&self) -> ClientBuilder {
+        self.builder_with_alpn(&["http/1.1"]).http1_only()
+    }
+
+    fn builder_with_alpn(&self, protocols: &[&str]) -> ClientBuilder {
+        let mut builder =
             reqwest::Client::builder().user_agent(concat!("pd/", env!("CARGO_PKG_VERSION"))).no_proxy();
+        // If the root certificates cannot be loaded, reqwest tries again and `build` reports its error.
+        if let Some(mut tls) = SYSTEM_TLS.clone() {
+            tls.alpn_protocols = protocols.iter().map(|protocol| protocol.as_bytes().to_vec()).collect();
+            builder = builder.tls_backend_preconfigured(tls);
+        }
         if !self.is_set() {
             return builder;
         }

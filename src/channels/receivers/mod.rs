@@ -88,9 +88,8 @@ impl Receivers {
         let policy = Arc::new(AddressPolicy::new(channel, allow));
         let builder = |proxy: &Proxy| {
             proxy
-                .client_builder()
+                .http1_client_builder()
                 .redirect(redirect::Policy::none())
-                .http1_only()
                 .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
                 .pool_idle_timeout(IDLE_TIME)
                 // Shorter than the whole attempt: without a connection, nothing was delivered for certain.

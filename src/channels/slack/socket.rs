@@ -64,11 +64,10 @@ impl Socket {
         proxy: &Proxy,
         clock: SharedClock,
     ) -> Result<Self, String> {
+        // Only an HTTP/1.1 connection can be upgraded to a WebSocket.
         let http = proxy
-            .client_builder()
+            .http1_client_builder()
             .redirect(redirect::Policy::none())
-            // Only this version can hand over its connection.
-            .http1_only()
             .build()
             .map_err(|error| error.to_string())?;
         let replies = Replies::new(timeout, proxy, Arc::clone(&clock))?;
