@@ -4,8 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use axum::extract::Request;
 use axum::handler::Handler;
+use axum::response::Response;
 use axum::routing::{self, MethodRouter};
+use futures_util::future::BoxFuture;
 use http::Method;
 use pd_domain::access::Access;
 
@@ -49,7 +52,7 @@ impl Routes {
         access: Access,
         handler: impl Handler<T, Arc<Api>>,
     ) -> Self {
-        self.add("GET", path, access, routing::get(handler))
+        self.add("GET", path, access, routing::get(BoxedHandler::new(handler)))
     }
 
     pub(super) fn post<T: 'static>(
@@ -58,7 +61,7 @@ impl Routes {
         access: Access,
         handler: impl Handler<T, Arc<Api>>,
     ) -> Self {
-        self.add("POST", path, access, routing::post(handler))
+        self.add("POST", path, access, routing::post(BoxedHandler::new(handler)))
     }
 
     pub(super) fn put<T: 'static>(
@@ -67,7 +70,7 @@ impl Routes {
         access: Access,
         handler: impl Handler<T, Arc<Api>>,
     ) -> Self {
-        self.add("PUT", path, access, routing::put(handler))
+        self.add("PUT", path, access, routing::put(BoxedHandler::new(handler)))
     }
 
     pub(super) fn delete<T: 'static>(
@@ -76,7 +79,7 @@ impl Routes {
         access: Access,
         handler: impl Handler<T, Arc<Api>>,
     ) -> Self {
-        self.add("DELETE", path, access, routing::delete(handler))
+        self.add("DELETE", path, access, routing::delete(BoxedHandler::new(handler)))
     }
 
     fn add(
@@ -115,6 +118,26 @@ impl Routes {
         self.table.extend(other.table);
         self.router = self.router.merge(other.router);
         self
+    }
+}
+
+/// Hides a handler's type from axum, which would otherwise compile its stack of services again for every route.
+#[derive(Clone)]
+struct BoxedHandler(Arc<dyn Fn(Request, Arc<Api>) -> ResponseFuture + Send + Sync>);
+
+type ResponseFuture = BoxFuture<'static, Response>;
+
+impl BoxedHandler {
+    fn new<T: 'static>(handler: impl Handler<T, Arc<Api>>) -> Self {
+        Self(Arc::new(move |request, api| Box::pin(handler.clone().call(request, api))))
+    }
+}
+
+impl Handler<(), Arc<Api>> for BoxedHandler {
+    type Future = ResponseFuture;
+
+    fn call(self, request: Request, api: Arc<Api>) -> ResponseFuture {
+        (self.0)(request, api)
     }
 }
 

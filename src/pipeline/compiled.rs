@@ -3,14 +3,16 @@
 //! Generic code is compiled in the crate that uses it. Through these functions the program has it once, and built for
 //! speed whatever the caller is built for.
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use pd_domain::incidents::fact::Fact;
 use pd_store::journal::{JournalName, JournalStore};
 
 use crate::incidents::Incidents;
 use crate::notify::stage::Notify;
 use crate::pacer::Job;
 use crate::purge;
-use crate::stage::{Error, Loop, Replica, Stage};
+use crate::stage::{Body, Error, Loop, Replica, Stage};
 
 /// A stage of the program.
 pub trait CompiledStage: Stage + Sized {
@@ -55,4 +57,10 @@ pub fn purge_jobs(deps: &purge::Deps<Incidents, Notify>) -> Vec<Box<dyn Job>> {
 #[inline(never)]
 pub fn last_job(deps: &purge::Deps<Incidents, Notify>) -> Box<dyn Job> {
     purge::last_job(deps)
+}
+
+/// [`Body::encode`] for facts of the incidents stage that consume no input.
+#[inline(never)]
+pub fn encode_facts(facts: Vec<Fact>) -> Bytes {
+    Body { cursors: Vec::new(), dropped: Vec::new(), facts }.encode()
 }

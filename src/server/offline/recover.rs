@@ -230,7 +230,7 @@ pub(super) async fn write_cursors(
 /// Begins an epoch in the journal itself, so that whichever process starts next sends nothing of before.
 pub(super) async fn start_epoch(journals: &StoresByRole, now: Timestamp) -> Result<(), Error> {
     let facts = decide::start_epoch(&Incidents::load(&*journals.incidents).await?.state, now);
-    let body = Body { cursors: Vec::new(), dropped: Vec::new(), facts }.encode();
+    let body = pd_pipeline::compiled::encode_facts(facts);
     append(journals, &JournalName::incidents(), body, now).await
 }
 
