@@ -30,7 +30,7 @@ async fn a_storm_is_acknowledged_at_once_and_what_was_not_is_counted() {
 const STORY: &str = "\
 pd trigger 'disk full' -k disk -q => disk
 pd trigger 'queue long' -k queue -q => queue
-timeout 60 bash -c 'until [ $(pd list -q | wc -l) = 2 ]; do sleep 0.1; done' => 
+until [ $(pd list -q | wc -l) = 2 ]; do [ $SECONDS -lt 60 ] || exit 1; sleep 0.1; done => 
 pd snooze disk --for 1h => snoozed #1 disk full until
 pd undo => undid snooze of [#1] disk full
 pd list --status triggered -q | wc -l => 2

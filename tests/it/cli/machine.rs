@@ -104,6 +104,8 @@ impl Machine {
             .args(split_words(line))
             .env_clear()
             .env("PATH", "/usr/bin:/bin")
+            // Keeps commands from opening a real browser on macOS.
+            .env("SSH_CONNECTION", "test")
             .env("HOME", self.home.path())
             .env("XDG_CONFIG_HOME", self.home.path().join("config"))
             .env("XDG_DATA_HOME", self.home.path().join("data"))

@@ -6,6 +6,7 @@ use pd_kit::rig::rng::{Rng, seed};
 use super::fixture::Fixture;
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn what_was_accepted_survives_power_cuts() {
     let mut chance = Rng::new(seed("cuts"));
     let mut world = Fixture::prepare("");
@@ -28,6 +29,7 @@ fn what_was_accepted_survives_power_cuts() {
 
 /// The first start creates the data directory; a power cut during that must not leave one that cannot be opened.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn the_first_start_survives_power_cuts() {
     let mut chance = Rng::new(seed("first start"));
     for _ in 0..6 {

@@ -109,6 +109,7 @@ fn assert_reason(answer: &Response) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "mounts a Linux tmpfs")]
 fn a_full_disk_refuses_and_recovers() {
     let Some(disk) = Disk::mount("a full disk") else { return };
     let mut world = world_on(&disk.path());
@@ -162,6 +163,7 @@ fn enlarge(disk: &Disk) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "mounts a Linux tmpfs")]
 fn a_read_only_disk_refuses_and_recovers() {
     let Some(disk) = Disk::mount("a read-only disk") else { return };
     let mut world = world_on(&disk.path());

@@ -62,6 +62,7 @@ fn assert_reason(answer: &Response) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn a_disk_that_turns_read_only_refuses_shows_and_recovers() {
     let (mut world, switch) = start(Fixture::prepare(""));
     let mut sent = Vec::new();
@@ -129,6 +130,7 @@ impl Fixture {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn a_disk_that_turns_read_only_under_load_loses_nothing() {
     let mut chance = Rng::new(seed("read-only under load"));
     let (mut world, switch) = start(Fixture::prepare(""));
@@ -154,6 +156,7 @@ fn a_disk_that_turns_read_only_under_load_loses_nothing() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn a_disk_that_fails_to_sync_ends_the_server() {
     let (mut world, switch) = start(Fixture::prepare(""));
     let load = world.load("load");
@@ -174,6 +177,7 @@ fn a_disk_that_fails_to_sync_ends_the_server() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn the_archive_outlives_a_read_only_disk() {
     let mut world = Fixture::prepare("[retention]\nincidents = \"10s\"\n");
     // The ten seconds pass only after the disk has become read-only.

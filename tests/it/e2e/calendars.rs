@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::rig::Rig;
+use pd_kit::rig::system::IS_LINUX;
 use serde_json::{Value, json};
 
 use super::resources::{pd, run};
@@ -166,8 +167,8 @@ fn a_short_file_cannot_take_the_memory_of_the_server() {
     write_calendar(&rig, "bomb.ics", &format!("{always}{}", event("DTSTART:YYYY0501")));
     let told = pd(&rig, "calendar import bomb.ics --name away --user mia");
     assert!(told.contains("always recurs too often: 86400 times a day"), "{told}");
-    let status = std::fs::read_to_string(format!("/proc/{}/status", rig.pid())).unwrap();
-    let most = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-    let kilobytes: u64 = most.trim().trim_end_matches(" kB").parse().unwrap();
-    assert!(kilobytes < 1_000_000, "the server took {kilobytes} kB");
+    if IS_LINUX {
+        let kilobytes = pd_kit::bench::server::resident_peak(rig.pid()) / 1024;
+        assert!(kilobytes < 1_000_000, "the server took {kilobytes} kB");
+    }
 }

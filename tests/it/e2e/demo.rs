@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use pd_kit::rig::screen::Screen;
+use pd_kit::rig::system::count_processes_with;
 use pd_kit::rig::{Rig, poll};
 use serde_json::Value;
 
@@ -27,10 +28,7 @@ fn demo_dirs(rig: &Rig) -> Vec<PathBuf> {
 
 /// Number of servers that use this directory.
 fn server_count(folder: &Path) -> usize {
-    let processes = std::fs::read_dir("/proc").unwrap().flatten();
-    let line = |path: PathBuf| std::fs::read(path.join("cmdline")).unwrap_or_default();
-    let name = folder.to_string_lossy().into_owned();
-    processes.filter(|it| String::from_utf8_lossy(&line(it.path())).contains(&name)).count()
+    count_processes_with(&folder.to_string_lossy())
 }
 
 fn wait(child: &mut Child) -> Option<i32> {
@@ -124,6 +122,7 @@ fn it_ends_with_its_story_if_asked_and_says_it_in_json() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "depends on the number of files that are open on Linux")]
 fn a_server_that_does_not_start_is_told_of_in_its_own_words() {
     let rig = Rig::prepare("");
     // With so few open files, the server cannot open its stores.

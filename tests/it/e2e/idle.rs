@@ -4,7 +4,9 @@ use std::io::{ErrorKind, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
+use pd_kit::bench::server::written;
 use pd_kit::rig::Rig;
+use pd_kit::rig::system::assert_idle;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 const CONNECTIONS: u64 = 10_000;
@@ -21,6 +23,7 @@ fn status_kib(pid: u32, name: &str) -> u64 {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn ten_thousand_idle_connections_cost_little_and_hurt_nobody() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
@@ -58,18 +61,8 @@ fn ten_thousand_idle_connections_cost_little_and_hurt_nobody() {
     assert_eq!(rig.trigger("after").status, 202);
 }
 
-/// CPU time in ticks of 10 ms, and bytes written to the disk so far.
-fn cpu_and_disk_use(pid: u32) -> (u64, u64) {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
-    // The name, in brackets, may contain any characters.
-    let numbers: Vec<&str> = stat.rsplit(')').next().unwrap().split_whitespace().collect();
-    let ticks = numbers[11].parse::<u64>().unwrap() + numbers[12].parse::<u64>().unwrap();
-    let io = std::fs::read_to_string(format!("/proc/{pid}/io")).unwrap();
-    let bytes = io.lines().find_map(|line| line.strip_prefix("write_bytes: ")).unwrap();
-    (ticks, bytes.parse().unwrap())
-}
-
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn an_idle_server_writes_nothing_and_hardly_runs() {
     let rig = Rig::start();
     assert_eq!(rig.trigger("one").status, 202);
@@ -88,12 +81,12 @@ fn an_idle_server_writes_nothing_and_hardly_runs() {
         files.sort();
         files
     };
-    let ((ticks, bytes), files) = (cpu_and_disk_use(rig.pid()), modified());
-    std::thread::sleep(Duration::from_secs(12));
-    let (ticks_later, bytes_later) = cpu_and_disk_use(rig.pid());
-    assert_eq!(bytes_later, bytes, "something was written");
+    let bytes = written(rig.pid());
+    let files = modified();
+    // Its timers cause about 25 wakeups per second.
+    assert_idle(rig.pid(), Duration::from_secs(12), 100);
+    assert_eq!(written(rig.pid()), bytes, "something was written");
     assert_eq!(modified(), files, "something was written");
-    assert!(ticks_later - ticks <= 60, "{} ms of CPU in 12 s", (ticks_later - ticks) * 10);
     let resident = status_kib(rig.pid(), "VmRSS:");
     assert!(resident < 120 * 1024, "{resident} KiB");
 }

@@ -21,6 +21,7 @@ fn limited_server() -> Rig {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
 fn filters_and_templates_end_with_a_sentence() {
     let rig = Rig::start();
     let many = |text: &str, count: usize| text.repeat(count);
@@ -52,6 +53,7 @@ fn filters_and_templates_end_with_a_sentence() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
 fn large_events_do_not_add_up() {
     let rig = limited_server();
     let grouped =
@@ -82,6 +84,7 @@ fn large_events_do_not_add_up() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
 fn what_is_nested_deep_is_taken_and_shown() {
     let rig = limited_server();
     for (n, depth) in [(1, 123), (2, 100_000)] {
@@ -107,6 +110,7 @@ fn what_is_nested_deep_is_taken_and_shown() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only Linux enforces ulimit -v")]
 fn a_feed_of_the_shortest_shifts_has_the_next_ones() {
     let rig = limited_server();
     let users: Vec<Value> =

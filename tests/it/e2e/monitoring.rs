@@ -94,6 +94,7 @@ fn maintenance_is_planned_and_ended_by_hand() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn a_job_is_wrapped_and_its_heartbeat_told() {
     let mut rig = Rig::start();
     let made = ["heartbeat", "create", "job", "--service", "default", "--period", "1d", "-o", "json"];

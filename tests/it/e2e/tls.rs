@@ -42,6 +42,7 @@ fn accepts_certificate(url: &str, certificate: &str) -> bool {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "macOS ignores SSL_CERT_FILE")]
 fn a_certificate_is_read_again_when_asked() {
     // Only the first test of a process can set the provider; the others find it set.
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();

@@ -161,7 +161,7 @@ fn the_proof_finds_what_was_changed_in_the_files_or_here() {
     has(&ends(&rig, PARTLY, &finish), &[PROVED]);
     run(
         &rig,
-        "sed -i s/user8@/user99@/ oncall/schedules.toml; pd apply -f oncall; pd override create 'schedule 0' --user user50 --for 2h",
+        "sed s/user8@/user99@/ oncall/schedules.toml > edited; mv edited oncall/schedules.toml; pd apply -f oncall; pd override create 'schedule 0' --user user50 --for 2h",
     );
     has(
         &ends(&rig, PARTLY, &finish),

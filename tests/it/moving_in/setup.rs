@@ -87,7 +87,7 @@ fn turns_of_working_days_can_be_swapped() {
     let shifts = || {
         run(
             &rig,
-            "pd schedule show desk --since 2041-01-01T09:00 --days 15 | grep ^final | cut -f 2,4 | sed -E 's/2041-01-(..)T09\\S*\\s/\\1 /' | xargs",
+            "pd schedule show desk --since 2041-01-01T09:00 --days 15 | grep ^final | cut -f 2,4 | sed -E 's/2041-01-(..)T09[^[:space:]]*[[:space:]]/\\1 /' | xargs",
         )
     };
     assert_eq!(shifts(), "01 eve 03 bob 07 cleo 09 eve 11 bob 15 cleo\n");

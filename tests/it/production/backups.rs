@@ -71,8 +71,8 @@ fn a_backup_goes_through_a_pipe_whole_or_fails() {
     let mut rig = start("");
     assert_eq!(rig.trigger("in the stream").status, 202);
     has(
-        &run(&rig, "pd backup --data data - > pd.tar; tar -tf pd.tar; stat -c %a pd.tar"),
-        &["backup.json\n", "key\n", "600"],
+        &run(&rig, "pd backup --data data - > pd.tar; tar -tf pd.tar; ls -l pd.tar"),
+        &["backup.json\n", "key\n", "-rw-------"],
     );
     has(
         &ends(&rig, 1, "pd backup --data data - | head -c 1 > /dev/null"),

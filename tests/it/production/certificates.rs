@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use pd_kit::rig::Rig;
+use pd_kit::rig::system::SECOND_LOOPBACK;
 use rustix::process::Signal;
 use serde_json::json;
 
@@ -28,6 +29,7 @@ pub(super) fn write_certificate(rig: &Rig, last_year: i32) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "macOS ignores SSL_CERT_FILE")]
 fn a_certificate_comes_by_itself_is_kept_and_is_renewed() {
     let mut rig = Rig::prepare("");
     let [directory, management, https, closed] = free_ports();
@@ -83,9 +85,9 @@ fn a_certificate_comes_by_itself_is_kept_and_is_renewed() {
 
 #[test]
 fn a_certificate_that_has_ended_is_an_incident_until_a_new_one_is_read() {
-    let mut rig = Rig::prepare(
-        "[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '127.0.0.2:0'\n[watch]\nresolve_after = '3s'",
-    );
+    let mut rig = Rig::prepare(&format!(
+        "[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '{SECOND_LOOPBACK}:0'\n[watch]\nresolve_after = '3s'"
+    ));
     write_certificate(&rig, 2020);
     rig.up();
     own_incident(&rig, "triggered", "the certificate cert.pem has ended at 2020-01-01");

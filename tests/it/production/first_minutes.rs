@@ -1,5 +1,7 @@
 //! From the first start to a page that rings.
 
+use pd_kit::rig::system::IS_LINUX;
+
 use super::{ends, has, run, start};
 
 #[test]
@@ -66,6 +68,10 @@ fn the_check_of_a_configuration_fails_as_the_server_would() {
         ("", "[smtp]\nlisten = '192.0.2.1:2525'", 1, "192.0.2.1:2525"),
         ("SSL_CERT_FILE=/dev/null SSL_CERT_DIR=.", "", 2, "ca-certificates"),
     ] {
+        // macOS takes its root certificates from the keychain.
+        if !IS_LINUX && environment.contains("SSL_CERT_FILE") {
+            continue;
+        }
         std::fs::write(rig.home().join("pd.toml"), config).unwrap();
         for command in ["config check", "serve --listen 127.0.0.1:0"] {
             has(
@@ -79,6 +85,7 @@ fn the_check_of_a_configuration_fails_as_the_server_would() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "per-thread credentials require Linux")]
 fn root_checks_with_the_rights_of_the_servers_user() {
     if !super::is_root() {
         return;
@@ -164,7 +171,7 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
         &said,
         &["found the server on this machine", "[tls] acme = \"letsencrypt\"", "once you have restarted"],
     );
-    let written = run(&rig, "cat server.toml; stat -c %a twilio-token; pd config check --config server.toml");
+    let written = run(&rig, "cat server.toml; ls -l twilio-token; pd config check --config server.toml");
     has(
         &written,
         &[
@@ -172,7 +179,7 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
             "public_url = \"https://pd.example.com\"",
             "[deliver.twilio]",
             "from = \"pd@example.org\"",
-            "640",
+            "-rw-r-----",
         ],
     );
     assert!(!said.contains("the-password") && !written.contains("the-password"));

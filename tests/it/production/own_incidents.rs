@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use pd_kit::doubles::http;
 use pd_kit::rig::Rig;
+use pd_kit::rig::system::SECOND_LOOPBACK;
 
 use super::{LIMIT, has, own_incident, run, start};
 
@@ -58,7 +59,7 @@ fn a_server_that_is_gone_is_an_incident_of_the_other() {
 fn the_rules_and_the_dashboard_ask_only_for_what_a_server_has() {
     let (mut rig, other) = (Rig::prepare(""), start(""));
     super::certificates::write_certificate(&rig, 4000);
-    let tls = "[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '127.0.0.2:0'";
+    let tls = format!("[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '{SECOND_LOOPBACK}:0'");
     rig.configure(&format!(
         "{tls}\n[watch]\nclock_url = '{}'\n[backup]\ndir = '{}/b'",
         other.url(),

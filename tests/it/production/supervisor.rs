@@ -14,6 +14,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::{LIMIT, has, start};
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn the_supervisor_hears_of_the_start_and_of_loops_that_turn_while_the_store_fails() {
     let mut rig = Rig::prepare("");
     let path = rig.home().join("notify");
@@ -50,6 +51,7 @@ fn activate(rig: &Rig, socket: &TcpListener, listen: &str) -> super::Running {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "socket activation is a systemd feature")]
 fn a_restart_on_a_passed_socket_refuses_no_sender() {
     let mut rig = start("");
     assert_eq!(rig.term(), Some(0));

@@ -49,6 +49,7 @@ fn content(folder: &Path) -> String {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn what_was_synced_survives_and_nothing_else_does() {
     let check = |before: &str, script: &str, expected: &str| {
         let parent = tempfile::tempdir().unwrap();
@@ -98,6 +99,7 @@ fn what_was_synced_survives_and_nothing_else_does() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn what_was_not_synced_is_torn_by_a_seed() {
     let torn = |seed: u64| {
         let parent = tempfile::tempdir().unwrap();

@@ -130,6 +130,7 @@ fn a_session_without_a_mail_is_shown() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn a_mail_that_cannot_be_stored_is_deferred() {
     let mut rig = Rig::prepare(&format!("{CONFIG}mails_per_minute = 100000"));
     let disk = DiskFaults::install(&mut rig);

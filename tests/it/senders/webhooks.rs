@@ -38,6 +38,7 @@ fn a_group_becomes_alerts_that_survive_a_kill_and_end_one_by_one() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn all_alerts_of_a_request_are_stored_or_none() {
     let mut rig = Rig::prepare("");
     let disk = DiskFaults::install(&mut rig);

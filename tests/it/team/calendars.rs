@@ -45,6 +45,7 @@ fn a_calendar_is_read_again_and_keeps_its_content_while_it_cannot_be() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "listens on 127.0.0.2")]
 fn a_calendar_at_a_private_address_needs_the_administrators_leave() {
     let (office, provider) = (Office::open(""), Server::start_at([127, 0, 0, 2].into()));
     let said = office.ends(1, &format!("pd calendar import {} --name leave --user ann", provider.url()));

@@ -47,7 +47,7 @@ fn every_kind_is_changed_renamed_edited_and_deleted_by_the_same_verbs() {
             || BTreeSet::from_iter(office.run(&format!("pd {kind} list -q")).lines().map(str::to_owned));
         let known = ids();
         office.run(&format!(
-            "pd {kind} set {name} --name second; EDITOR='sed -i s/second/third/' pd {kind} edit second"
+            "pd {kind} set {name} --name second; TMPDIR=$HOME EDITOR='sed -i.bak s/second/third/' pd {kind} edit second"
         ));
         assert_eq!(ids(), known, "{kind}: it is the same object");
         let asks_again = office.run(&format!("pd {kind} delete --help")).contains("--confirm");
@@ -89,7 +89,7 @@ fn levels_members_and_layers_are_changed_by_commands() {
 #[test]
 fn an_edit_that_cannot_be_applied_changes_nothing_and_keeps_the_text() {
     let office = office();
-    let said = office.ends(1, "TMPDIR=$HOME EDITOR='sed -i s/cleo@/nobody@/' pd schedule edit primary");
+    let said = office.ends(1, "TMPDIR=$HOME EDITOR='sed -i.bak s/cleo@/nobody@/' pd schedule edit primary");
     has(&said, &["nobody@example.org", "your text is in"]);
     has(&office.run("cat pd-*.toml; pd export --only schedules"), &["nobody@", "cleo@"]);
     has(&office.ends(2, "EDITOR=false pd team edit ops"), &["nothing was done"]);
@@ -107,7 +107,9 @@ fn users_change_themselves_but_not_their_role() {
     office.ends(4, "as eva pd service set shop --urgency low");
     office.ends(4, "as eva pd away tomorrow --user bob");
     has(
-        &office.run("EDITOR='sed -i s/limited_user/observer/' pd user edit eva; pd user show eva"),
+        &office.run(
+            "TMPDIR=$HOME EDITOR='sed -i.bak s/limited_user/observer/' pd user edit eva; pd user show eva",
+        ),
         &["observer"],
     );
     has(&office.ends(1, "pd user delete bob --confirm bob"), &["pd user offboard"]);

@@ -2,6 +2,7 @@
 
 use pd_kit::rig::Rig;
 use pd_kit::rig::screen::Screen;
+use pd_kit::rig::system::assert_idle;
 use rustix::process::Signal;
 
 fn server_with_incidents(keys: &[&str]) -> Rig {
@@ -69,8 +70,8 @@ fn filter_acknowledge_undo_and_a_server_that_goes_and_comes() {
 #[test]
 fn pd_alone_opens_it_and_a_note_is_written_in_the_editor() {
     let rig = server_with_incidents(&["alpha-1"]);
-    let editor = ("EDITOR", "sed -i '1s/^/restarted the replica/'");
-    let mut screen = Screen::run_pd(&rig, 80, 24, &[], &[editor, ("BROWSER", "echo >seen")]);
+    let editor = ("EDITOR", "sed -i.bak '1s/^/restarted the replica/'");
+    let mut screen = Screen::run_pd(&rig, 80, 24, &[], &[editor, ("TMPDIR", "."), ("BROWSER", "echo >seen")]);
     screen.wait_for_text("disk of alpha-1 is full");
     screen.type_keys("n");
     screen.wait_for_text("wrote a note on #1");
@@ -118,16 +119,14 @@ fn it_stops_and_goes_on_and_leaves_the_terminal_as_it_was() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn nothing_to_do_costs_nearly_nothing() {
     let rig = server_with_incidents(&["alpha-1"]);
     let screen = Screen::run_pd(&rig, 80, 24, &["tui"], &[]);
     screen.wait_for_text("disk of alpha-1 is full");
     std::thread::sleep(std::time::Duration::from_secs(1));
-    let before = screen.cpu_ticks();
-    std::thread::sleep(std::time::Duration::from_secs(5));
-    let used = screen.cpu_ticks() - before;
-    // Five seconds: an unoptimised build draws five frames and receives the server's status once.
-    assert!(used <= 25, "{used} hundredths of a second in five seconds");
+    // It redraws once a second. Redrawing at the full frame rate would take 25 wakeups per second.
+    assert_idle(screen.pid(), std::time::Duration::from_secs(5), 20);
 }
 
 #[test]

@@ -76,6 +76,7 @@ fn text(value: &Value) -> String {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
 fn late_work_withholds_the_heartbeat_calls_for_help_and_leaves_an_incident() {
     let mut world = Fixture::prepare(|hook| {
         format!("contact_email = \"ops@example.com\"\ncontact_webhook = \"{hook}\"\n")

@@ -1,14 +1,11 @@
 //! Using a cluster: its addresses, keyspaces, and places to run a server in.
 
 use std::net::{IpAddr, SocketAddr};
-use std::os::fd::AsFd as _;
 use std::panic::resume_unwind;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Mutex;
 use std::time::Duration;
-
-use rustix::thread::LinkNameSpaceType;
 
 use super::cql::{self, Consistency, PORT};
 use super::network::{Member, Network};
@@ -102,14 +99,27 @@ impl Access {
     }
 }
 
+#[cfg(target_os = "linux")]
+fn enter_network_namespace(path: &Path) {
+    use std::os::fd::AsFd as _;
+
+    use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+
+    let namespace = std::fs::File::open(path).unwrap();
+    move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network)).unwrap();
+}
+
+#[cfg(not(target_os = "linux"))]
+fn enter_network_namespace(_path: &Path) {
+    panic!("network namespaces require Linux");
+}
+
 impl Place {
     /// Runs `what` in the place's network namespace, on a separate thread. Sockets that it opens stay in the namespace.
     pub fn inside<T: Send>(&self, what: impl FnOnce() -> T + Send) -> T {
         let enter = || {
             if let Some(space) = &self.namespace {
-                let space = std::fs::File::open(space).unwrap();
-                rustix::thread::move_into_link_name_space(space.as_fd(), Some(LinkNameSpaceType::Network))
-                    .unwrap();
+                enter_network_namespace(space);
             }
             what()
         };

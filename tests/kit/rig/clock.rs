@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::Rig;
 use super::power::compile;
+use super::system::PRELOAD;
 
 /// In the home directory; its length is how many seconds the clock is ahead.
 const AHEAD_FILE: &str = "clock-ahead";
@@ -33,14 +34,17 @@ impl Rig {
 
     /// A line for [`shell`](Self::shell), after which commands have the server's clock.
     pub fn share_clock(&self) -> String {
-        let shared =
-            self.env_vars.iter().filter(|(name, _)| name == "LD_PRELOAD" || name.starts_with("CLOCK_"));
+        let shared = self.env_vars.iter().filter(|(name, _)| name == PRELOAD || name.starts_with("CLOCK_"));
         shared.map(|(name, value)| format!("export {name}='{value}'\n")).collect()
     }
 
     fn load_clock_shim(&mut self, variable: &str, value: &str) {
         static BUILT: OnceLock<PathBuf> = OnceLock::new();
-        let flags = ["-shared", "-fPIC", "-fvisibility=hidden"];
+        let mut flags = vec!["-shared", "-fPIC", "-fvisibility=hidden"];
+        if cfg!(all(target_os = "macos", target_arch = "aarch64")) {
+            // System tools in test scripts inherit the shim, and they are arm64e binaries.
+            flags.extend(["-arch", "arm64", "-arch", "arm64e"]);
+        }
         self.preload(BUILT.get_or_init(|| compile("clock.c", "libclock.so", &flags)));
         self.set_env(variable, value);
     }

@@ -12,11 +12,13 @@ mod process;
 pub mod rng;
 pub mod screen;
 pub mod smtp;
+pub mod system;
 
 use std::net::IpAddr;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Output};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use pd_base::clock::{Clock as _, SystemClock};
@@ -94,7 +96,12 @@ impl Rig {
 
     /// Creates the home directory and the configuration; the server is not started yet.
     pub fn prepare(config: &str) -> Self {
-        let home = tempfile::Builder::new().prefix("pd-rig").tempdir().unwrap();
+        // The default on macOS is 256 open files, too few for parallel tests.
+        static RAISED: OnceLock<Option<u64>> = OnceLock::new();
+        RAISED.get_or_init(pd_base::platform::raise_open_file_limit);
+        // On macOS the temporary directory is behind a symlink, and tests compare paths.
+        let parent = std::env::temp_dir().canonicalize().unwrap();
+        let home = tempfile::Builder::new().prefix("pd-rig").tempdir_in(parent).unwrap();
         let data = home.path().join("data");
         let config = (!config.is_empty()).then(|| config.to_owned());
         Self {
@@ -155,8 +162,9 @@ impl Rig {
 
     /// Loads a shim into the server from the next start on, beside those that it has.
     fn preload(&mut self, shim: &Path) {
-        let loaded = self.env_vars.iter().rfind(|(name, _)| name == "LD_PRELOAD").map_or("", |(_, all)| all);
-        self.set_env("LD_PRELOAD", format!("{loaded} {}", shim.display()).trim());
+        let loaded =
+            self.env_vars.iter().rfind(|(name, _)| name == system::PRELOAD).map_or("", |(_, all)| all);
+        self.set_env(system::PRELOAD, format!("{loaded}:{}", shim.display()).trim_start_matches(':'));
     }
 
     /// Adds arguments to `pd serve` from the next start on.
@@ -285,6 +293,8 @@ impl Rig {
             .env("XDG_DATA_HOME", home.join("share"))
             .env("XDG_STATE_HOME", home.join("state"))
             .env("NO_COLOR", "1")
+            // Keeps commands from opening a real browser on macOS.
+            .env("SSH_CONNECTION", "test")
             .env("RUST_BACKTRACE", "1")
             .env("PD_NO_BACKGROUND", "1")
             .current_dir(home);

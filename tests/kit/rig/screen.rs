@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{Rig, poll, pseudo_terminal};
+use super::{Rig, poll, pseudo_terminal, system};
 
 /// How long something immediate may take on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(40);
@@ -38,9 +38,8 @@ impl Screen {
         let (ours, theirs) = pseudo_terminal();
         let end = || Stdio::from(theirs.try_clone().unwrap());
         let script = format!("stty rows {rows} cols {columns} && exec \"$@\"");
-        // A new session, whose controlling terminal is this one.
-        let mut session = Command::new("setsid");
-        session.args(["-c", "sh", "-c", &script, "sh"]).arg(command.get_program()).args(command.get_args());
+        let mut session = system::new_terminal_session();
+        session.args(["sh", "-c", &script, "sh"]).arg(command.get_program()).args(command.get_args());
         session.env_clear().env("TERM", "xterm-256color");
         session.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
         if let Some(folder) = command.get_current_dir() {
@@ -94,15 +93,11 @@ impl Screen {
 
     /// Whether the process is stopped, according to the system.
     pub fn is_stopped(&self) -> bool {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id())).unwrap();
-        stat.rsplit(") ").next().unwrap().starts_with('T')
+        system::process_state(self.pid()) == Some('T')
     }
 
-    /// Processor time used so far, in ticks of 10 ms.
-    pub fn cpu_ticks(&self) -> u64 {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id())).unwrap();
-        let fields: Vec<&str> = stat.rsplit(") ").next().unwrap().split(' ').collect();
-        fields[11].parse::<u64>().unwrap() + fields[12].parse::<u64>().unwrap()
+    pub fn pid(&self) -> u32 {
+        self.child.id()
     }
 
     /// Waits for the end of the process. Returns its exit code.

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use pd_domain::channel::Channel;
 use pd_kit::rig::poll;
+use pd_kit::rig::system::process_state;
 use serde_json::{Value, json};
 
 use super::super::outcome_text;
@@ -62,8 +63,7 @@ async fn a_program_without_a_result_is_ended_with_all_that_it_started() {
     assert!(word == "unknown" && said.contains("after 2 s"), "{word} {said}");
     for pid in fs::read_to_string(pids).unwrap().split_whitespace() {
         // An ended process may wait for its parent.
-        let lives =
-            || fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "));
+        let lives = || process_state(pid.parse().unwrap()).is_some_and(|state| state != 'Z');
         assert!(poll(SOON, || !lives()), "{pid} still runs");
     }
 }
