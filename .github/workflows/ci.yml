@@ -30,9 +30,6 @@ jobs:
           persist-credentials: false
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - uses: Swatinem/rust-cache@v2
-      - name: Install the ACME test server
-        if: runner.os == 'Linux'
-        run: sudo apt-get update && sudo apt-get install -y pebble
       - run: cargo test --locked --no-fail-fast
 
   advisories:

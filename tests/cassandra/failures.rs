@@ -3,7 +3,9 @@
 use std::io::Write as _;
 use std::time::Duration;
 
+use pd_domain::format::{FIRST, NEWEST};
 use pd_kit::cluster::alone;
+use pd_kit::datacenter::installation::status;
 use pd_kit::datacenter::{Failure, Installation, Pace, drill, run};
 
 /// Short: this test checks nothing that needs a long failure.
@@ -36,12 +38,15 @@ fn nothing_is_lost_or_repeated_when_a_datacenter_or_a_server_fails() {
 }
 
 #[test]
-#[ignore = "needs the program of an earlier release in PD_PREVIOUS_PROGRAM"]
+#[ignore = "needs the binary of 0.3.0 in PD_PREVIOUS_PROGRAM"]
 fn nothing_is_lost_or_repeated_in_a_rolling_upgrade() {
     let cluster = alone();
     let mut installation =
         Installation::start_program(&cluster, &std::env::var("PD_PREVIOUS_PROGRAM").unwrap());
+    let format = |installation: &Installation| status(&installation.servers[0]).unwrap().format;
+    assert_eq!(format(&installation), FIRST, "0.3.0 creates Cassandra installations in the first format");
     let figures = run(&cluster, &mut installation, Failure::Upgrade, &PACE);
+    assert_eq!(format(&installation), NEWEST);
     let _ = writeln!(std::io::stderr(), "{figures}");
     assert_eq!(figures.broken_promises(), Vec::<String>::new(), "{}", installation.said());
     for server in &installation.servers {

@@ -5,6 +5,7 @@ mod cleanup;
 mod cluster;
 mod conformance;
 mod failures;
+mod first_use;
 mod journal;
 mod moves;
 mod open;

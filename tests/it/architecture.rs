@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
+use regex::Regex;
+
 /// Borders that the manifests cannot draw: the files below a path may name, after a prefix, only these paths.
 const BORDERS: &[(&str, &str, &[&str])] = &[
     // The rest of `base` reads the clock, the disk or randomness.
@@ -73,6 +75,22 @@ const LONG: &[(&str, &str)] = &[
 struct Source {
     path: String,
     text: String,
+}
+
+/// Rules that compare formats multiply the cases to test. New features are gated by `Operation::min_format` instead.
+#[test]
+fn few_places_depend_on_the_storage_format() {
+    let check = Regex::new(
+        r"\.(newest_)?format(\(\)|\))? [<>]|[<>]=? (\w+\.)+format\b|[<>]=? (format::)?(NEWEST|PREVIOUS)\b|is_legacy\(|\.needs_migration\(|QueueRules::of\(|format::check\(",
+    )
+    .unwrap();
+    let mut places = Vec::new();
+    for source in sources("src") {
+        for line in source.text.lines().filter(|line| check.is_match(line)) {
+            places.push(format!("{}: {}", source.path, line.trim()));
+        }
+    }
+    assert!((1..=40).contains(&places.len()), "{places:#?}");
 }
 
 #[test]

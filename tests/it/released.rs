@@ -6,15 +6,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use pd_domain::format::NEWEST;
+use pd_domain::format::{NEWEST, is_legacy};
+use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
-use pd_kit::rig::{Context, Rig};
 
 /// Intended differences from the releases before a format: the route with `*` for ids, the path in the response with `*`
 /// for list items, and the reason.
@@ -54,7 +53,7 @@ type Routes = &'static [(&'static str, &'static str)];
 ///
 /// Left out are `/status` and `/metrics`, which are about the process and not about the data, `/stream`, which sends
 /// only new changes, and `/ical`, whose URLs only their owners know.
-const LISTS: [(&str, &str, Routes); 24] = [
+const LISTS: [(&str, &str, Routes); 25] = [
     (
         "/incidents?date_range=all&held=all&statuses[]=triggered&statuses[]=acknowledged&statuses[]=resolved",
         "incidents",
@@ -100,6 +99,7 @@ const LISTS: [(&str, &str, Routes); 24] = [
         &[
             ("", ""),
             ("/license", ""),
+            ("/preferences", ""),
             ("/contact_methods", "contact_methods"),
             ("/notification_rules", "notification_rules"),
         ],
@@ -114,12 +114,14 @@ const LISTS: [(&str, &str, Routes); 24] = [
     ("/notifications?since=2026-12-01T00:00:00Z&until=2027-02-01T00:00:00Z", "notifications", &[]),
     ("/webhook_subscriptions", "webhook_subscriptions", &[("", "")]),
     ("/team_channels", "team_channels", &[("", "")]),
+    ("/cover_requests", "cover_requests", &[]),
     ("/forwards", "forwards", &[("", "")]),
     ("/change_events", "change_events", &[("", "")]),
 ];
 
 /// Responses that are not lists.
-const SINGLE_ROUTES: [&str; 9] = [
+const SINGLE_ROUTES: [&str; 10] = [
+    "/last_resort",
     "/event_rules",
     "/users/me",
     "/abilities",
@@ -141,12 +143,13 @@ struct Release {
 }
 
 /// Add a release here when it stores data in a new format.
-const RELEASES: [Release; 5] = [
+const RELEASES: [Release; 6] = [
     Release { commit: "15bf717", format: 1, days: ["2026-12-18", "2026-12-23"] },
     Release { commit: "f366fb7", format: 2, days: ["2026-12-22", "2026-12-27"] },
     Release { commit: "95345be", format: 3, days: ["2026-12-24", "2026-12-29"] },
     Release { commit: "fc5a951", format: 4, days: ["2026-12-25", "2026-12-30"] },
     Release { commit: "c7cfcbd", format: 5, days: ["2026-12-26", "2026-12-31"] },
+    Release { commit: "aead8df3", format: 6, days: ["2026-12-27", "2027-01-01"] },
 ];
 
 impl Release {
@@ -162,23 +165,7 @@ impl Release {
 /// An installation with the data of the release, on the day on which they were made.
 fn installation(of: &Release) -> Rig {
     let mut rig = Rig::prepare(CONFIG);
-    fs::create_dir(rig.data()).unwrap();
-    for file in fs::read_dir(of.golden("data")).unwrap() {
-        let from = file.unwrap().path();
-        let name = from.file_name().unwrap().to_str().unwrap();
-        let content = fs::read(&from).unwrap();
-        let (name, content) = match name.strip_suffix(".zst") {
-            Some(name) => (name, zstd::decode_all(&*content).unwrap()),
-            None => (name, content),
-        };
-        let to = rig.data().join(name);
-        fs::write(&to, content).unwrap();
-        fs::set_permissions(&to, fs::Permissions::from_mode(0o600)).unwrap();
-    }
-    let context: Value = serde_json::from_str(&of.text("context.json")).unwrap();
-    let said = |name: &str| context[name].as_str().unwrap().to_owned();
-    let (token, routing_key) = (said("token"), said("routing_key"));
-    rig.use_credentials_of(&Context { address: String::new(), token, routing_key });
+    rig.use_released_data(of.commit);
     rig.stop_clock_at(&of.text("at"));
     // Some users are paged on the console.
     rig.use_terminal();
@@ -205,7 +192,8 @@ fn upgrade(rig: &mut Rig, of: &Release) {
         let facts = ["journal", "incidents", "--limit", "10000", "--data", data.to_str().unwrap()];
         rig.ok(&facts).matches("FormatEnabled").count()
     };
-    assert_eq!(switches(rig.data()), switches(&restored) + 1);
+    let steps = if is_legacy(of.format) { 2 } else { 1 };
+    assert_eq!(switches(rig.data()), switches(&restored) + steps);
 }
 
 /// The response without the server's address.

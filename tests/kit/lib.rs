@@ -14,6 +14,7 @@ pub mod doubles;
 pub mod memory;
 pub mod office;
 pub mod postgres;
+pub mod production;
 pub mod purge_fixture;
 pub mod rig;
 pub mod simulation;

@@ -8,6 +8,7 @@ mod failover;
 mod servers;
 mod surroundings;
 mod unreplicated;
+mod upgrade;
 
 use std::sync::Arc;
 use std::time::Duration;

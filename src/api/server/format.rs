@@ -35,7 +35,7 @@ async fn enable(mut cx: RequestContext, Body(One(wanted)): Body<One<Format>>) ->
 fn format_blocker(wanted: u16, process: &Process, peers: &[ProcessReport], now: Timestamp) -> Option<Error> {
     let is_among_many = process.stages.iter().any(|stage| stage.works_on.is_some());
     if is_among_many && !peers.iter().any(|peer| peer.process.process == process.process) {
-        let reason = "this process does not know the others yet: try again in half a minute";
+        let reason = "this server has not discovered the other servers yet: try again in 30 seconds";
         return Some(Error::conflict(reason));
     }
     let lives = |peer: &&ProcessReport| {
@@ -46,8 +46,8 @@ fn format_blocker(wanted: u16, process: &Process, peers: &[ProcessReport], now: 
     let old: Vec<&str> = old.map(|peer| peer.process.node.as_str()).collect();
     (!old.is_empty()).then(|| {
         Error::conflict(format!(
-            "these nodes run a release that does not read format {wanted}: {}. Update them first; one that is gone for good \
-             counts for ten more minutes",
+            "these servers cannot read storage format {wanted}: {}. Upgrade them first. A server that was shut down is \
+             ignored after ten minutes",
             old.join(", ")
         ))
     })

@@ -17,7 +17,6 @@ use tokio::sync::watch;
 
 use super::deferred::Deferred;
 use super::sender::Sender;
-use crate::incidents::Incidents;
 use crate::stage::{
     Error, Handle, InputPosition, Lane, Lanes, Loop, SourceInput, Stage, WakeReason, Wakeup, filter_facts,
 };
@@ -67,7 +66,7 @@ impl Notify {
 impl Loop<Notify> {
     /// Delays the migration of this stage until the incidents stage is migrated. Otherwise that stage would discard the
     /// messages recorded in between, and replies to them would not be matched.
-    pub fn migrate_after(&mut self, incidents: &Handle<Incidents>) {
+    pub fn migrate_after(&mut self, incidents: &Handle<impl Stage<State = incidents::state::State>>) {
         let status = incidents.status.clone();
         let incidents = incidents.state.clone();
         self.block_start(move |state| {

@@ -21,8 +21,7 @@ fn start() -> Rig {
 
 fn start_with(config: &str) -> Rig {
     let allow = "allow = [\"127.0.0.0/8\"]";
-    let rig = Rig::start_with(&format!("[deliver.webhook]\n{allow}\n[deliver.ntfy]\n{allow}\n{config}"));
-    rig
+    Rig::start_with(&format!("[deliver.webhook]\n{allow}\n[deliver.ntfy]\n{allow}\n{config}"))
 }
 
 /// Runs a script that must end with this code; returns its output and its messages.

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use pd_kit::rig::Rig;
 
-use super::{LIMIT, ends, has, own_incident, run, start};
+use super::{LIMIT, ends, has, own_incident, run};
 
 #[test]
 fn what_root_writes_for_the_server_belongs_to_the_owner_of_its_data() {
     if !super::is_root() {
         return;
     }
-    let mut rig = start("");
+    let mut rig = Rig::start();
     run(&rig, "pd backup --data data backup");
     assert_eq!(rig.term(), Some(0));
     run(&rig, "install -d -o 65534 -g 65534 -m 700 new");
@@ -53,7 +53,7 @@ fn a_backup_comes_each_day_and_a_bad_one_is_an_incident_that_costs_no_good_one()
     assert_eq!((second.len(), &third[0], foreign.exists()), (2, &second[1], true));
     assert_eq!(run(&rig, "find backups -name '*.db-*'"), "", "the check has left files");
 
-    let other = start("");
+    let other = Rig::start();
     std::fs::copy(other.data().join("key"), rig.data().join("key")).unwrap();
     rig.advance_clock(Duration::from_secs(25 * 3600));
     has(&own_incident(&rig, "triggered", "the backup of"), &["key file does not open"]);
@@ -68,7 +68,7 @@ fn a_backup_comes_each_day_and_a_bad_one_is_an_incident_that_costs_no_good_one()
 
 #[test]
 fn a_backup_goes_through_a_pipe_whole_or_fails() {
-    let mut rig = start("");
+    let mut rig = Rig::start();
     assert_eq!(rig.trigger("in the stream").status, 202);
     has(
         &run(&rig, "pd backup --data data - > pd.tar; tar -tf pd.tar; ls -l pd.tar"),

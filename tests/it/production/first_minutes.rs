@@ -1,12 +1,13 @@
 //! From the first start to a page that rings.
 
+use pd_kit::rig::Rig;
 use pd_kit::rig::system::IS_LINUX;
 
-use super::{ends, has, run, start};
+use super::{ends, has, run};
 
 #[test]
 fn a_team_is_told_to_choose_its_last_resort_and_can() {
-    let rig = start("");
+    let rig = Rig::start();
     assert!(!ends(&rig, 9, "pd check").contains("only the server's console"), "one user alone has no choice");
     run(&rig, "pd user create 'Lena Vogt <lena@example.org>'");
     has(&ends(&rig, 9, "pd check"), &["ann, has only the server's console", "give the service `pd`"]);
@@ -22,7 +23,7 @@ fn a_team_is_told_to_choose_its_last_resort_and_can() {
 
 #[test]
 fn addresses_for_other_machines_are_public() {
-    let rig = start("public_url = \"https://example.com/pd\"");
+    let rig = Rig::start_with("public_url = \"https://example.com/pd\"");
     let said =
         run(&rig, "pd feed create --user me; pd heartbeat create nightly --service default --period 1d");
     has(&said, &["https://example.com/pd/ical/", "https://example.com/pd/heartbeat/"]);
@@ -100,7 +101,7 @@ fn root_checks_with_the_rights_of_the_servers_user() {
 
 #[test]
 fn the_doctor_names_missing_safeguards() {
-    let mut rig = start("");
+    let mut rig = Rig::start();
     let doctor = |rig: &pd_kit::rig::Rig| String::from_utf8(rig.pd(&["doctor"]).stdout).unwrap();
     has(
         &doctor(&rig),
@@ -124,7 +125,8 @@ fn team(person: &str, waker: &str) -> String {
 
 #[test]
 fn the_first_user_becomes_a_person_whom_the_servers_own_incidents_reach() {
-    let (rig, phone) = (start("[deliver.ntfy]\nallow = '127.0.0.1'"), pd_kit::doubles::http::Server::start());
+    let (rig, phone) =
+        (Rig::start_with("[deliver.ntfy]\nallow = '127.0.0.1'"), pd_kit::doubles::http::Server::start());
     let answers = team("Lena Vogt <lena@example.org>", &phone.url());
     has(
         &run(&rig, &format!("printf '{answers}' | pd setup --dry-run; pd user show me")),
@@ -145,7 +147,7 @@ fn the_first_user_becomes_a_person_whom_the_servers_own_incidents_reach() {
 
 #[test]
 fn somebody_who_has_a_user_already_becomes_the_last_resort() {
-    let rig = start("");
+    let rig = Rig::start();
     run(&rig, "pd user create 'Lena Vogt <lena@example.org>'");
     ends(&rig, 1, &format!("printf '{}' | pd setup", team("lena@example.org", "")));
     has(&run(&rig, "pd user last-resort; pd user list"), &["the last resort is Lena Vogt", "ann@localhost"]);
@@ -153,7 +155,7 @@ fn somebody_who_has_a_user_already_becomes_the_last_resort() {
 
 #[test]
 fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
-    let rig = start("");
+    let rig = Rig::start();
     let (address, data) = (&rig.context().address, rig.data().display());
     std::fs::write(
         rig.home().join("server.toml"),
@@ -194,7 +196,7 @@ fn on_the_servers_machine_setup_needs_no_token_and_writes_the_configuration() {
 
 #[test]
 fn a_name_that_the_first_user_shares_with_a_person_is_asked_about() {
-    let rig = start("");
+    let rig = Rig::start();
     run(
         &rig,
         "pd user create anna@example.org; pd user show ann; pd user create 'Ann Lee <ann@example.org>'",

@@ -6,12 +6,12 @@ use pd_kit::doubles::http;
 use pd_kit::rig::Rig;
 use pd_kit::rig::system::SECOND_LOOPBACK;
 
-use super::{LIMIT, has, own_incident, run, start};
+use super::{LIMIT, has, own_incident, run};
 
 #[test]
 fn a_full_disk_reaches_a_person_although_senders_are_refused() {
     let webhooks = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n";
-    let (mut rig, phone) = (start(webhooks), http::Server::start());
+    let (mut rig, phone) = (Rig::start_with(webhooks), http::Server::start());
     run(&rig, &format!("pd user contact add me webhook {}; pd user rule add me webhook", phone.url()));
     assert_eq!(rig.term(), Some(0));
     rig.configure(&format!("{webhooks}[limits]\nfree_disk = \"1000000GiB\"\n"));
@@ -29,7 +29,7 @@ fn a_full_disk_reaches_a_person_although_senders_are_refused() {
 
 #[test]
 fn a_clock_that_jumps_away_from_another_is_an_incident() {
-    let other = start("");
+    let other = Rig::start();
     let mut rig = Rig::prepare(&format!("[watch]\nclock_url = \"{}\"\n", other.url()));
     rig.control_clock();
     rig.up();
@@ -41,9 +41,9 @@ fn a_clock_that_jumps_away_from_another_is_an_incident() {
 
 #[test]
 fn a_server_that_is_gone_is_an_incident_of_the_other() {
-    let watcher = start("");
+    let watcher = Rig::start();
     let url = run(&watcher, "pd heartbeat create pd-2 --service pd --period 10s --grace 1s --jq .url");
-    let mut watched = start(&format!(
+    let mut watched = Rig::start_with(&format!(
         "[watch]\nheartbeat = \"{}\"\nheartbeat_every = \"1s\"\n",
         url.lines().next().unwrap()
     ));
@@ -57,8 +57,8 @@ fn a_server_that_is_gone_is_an_incident_of_the_other() {
 
 #[test]
 fn the_rules_and_the_dashboard_ask_only_for_what_a_server_has() {
-    let (mut rig, other) = (Rig::prepare(""), start(""));
-    super::certificates::write_certificate(&rig, 4000);
+    let (mut rig, other) = (Rig::prepare(""), Rig::start());
+    super::write_certificate(&rig, 4000);
     let tls = format!("[tls]\ncert = 'cert.pem'\nkey = 'key.pem'\nlisten = '{SECOND_LOOPBACK}:0'");
     rig.configure(&format!(
         "{tls}\n[watch]\nclock_url = '{}'\n[backup]\ndir = '{}/b'",

@@ -11,7 +11,7 @@ use pd_kit::rig::disk_faults::DiskFaults;
 use pd_kit::rig::load::Load;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::{LIMIT, has, start};
+use super::{LIMIT, has};
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "the disk shims require Linux")]
@@ -53,7 +53,7 @@ fn activate(rig: &Rig, socket: &TcpListener, listen: &str) -> super::Running {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "socket activation is a systemd feature")]
 fn a_restart_on_a_passed_socket_refuses_no_sender() {
-    let mut rig = start("");
+    let mut rig = Rig::start();
     assert_eq!(rig.term(), Some(0));
     let socket = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = socket.local_addr().unwrap().to_string();
@@ -79,7 +79,7 @@ fn a_restart_on_a_passed_socket_refuses_no_sender() {
 
 #[test]
 fn a_reload_applies_what_is_safe_and_keeps_the_old_after_a_mistake() {
-    let (rig, monitor) = (start("node = 'pd-1'"), pd_kit::doubles::http::Server::start());
+    let (rig, monitor) = (Rig::start_with("node = 'pd-1'"), pd_kit::doubles::http::Server::start());
     let reload = |config: &str, hint: &str| {
         std::fs::write(rig.home().join("pd.toml"), config).unwrap();
         rig.signal(Signal::HUP);

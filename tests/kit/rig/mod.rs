@@ -11,6 +11,7 @@ pub mod load;
 pub mod paging;
 pub mod power;
 mod process;
+mod released;
 pub mod rng;
 pub mod screen;
 pub mod smtp;
@@ -191,8 +192,8 @@ impl Rig {
         }
     }
 
-    /// Like [`up`](Self::up), but returns the server's output if it does not start.
-    pub fn try_up(&mut self) -> Result<(), String> {
+    /// Starts the server and waits until it listens, ready or not. Returns its output if it exits first.
+    pub fn listen(&mut self) -> Result<(), String> {
         self.spawn();
         let server = self.server.as_mut().expect("just begun");
         match server.address(START_TIMEOUT) {
@@ -202,6 +203,12 @@ impl Rig {
                 return Err(said);
             }
         }
+        Ok(())
+    }
+
+    /// Like [`up`](Self::up), but returns the server's output if it does not start.
+    pub fn try_up(&mut self) -> Result<(), String> {
+        self.listen()?;
         if self.context.token.is_empty() {
             // Bootstrapping an installation on a cluster takes a while.
             let mut said = String::new();

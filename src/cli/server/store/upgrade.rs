@@ -15,11 +15,11 @@ Examples:
   $ pd store upgrade --dry-run
   $ pd store upgrade";
 
-/// Switch stored data to the newest format
+/// Upgrade the data to the newest storage format
 ///
-/// Run this once after an update, when every node has the new release: older releases cannot read what is stored
-/// afterwards, and only a backup leads back. A single server does it by itself, after a backup into its data directory.
-/// Until then everything continues, but what needs the new format is refused.
+/// On PostgreSQL and Cassandra, run this once after every server has been upgraded. Older releases cannot read the data
+/// afterward. Until you run it, paging continues, and features that need the new format are rejected. A server on SQLite
+/// upgrades automatically, after writing a backup to its data directory.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(super) struct Args {
@@ -38,18 +38,18 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         session.out.object(
             "format",
             &version,
-            |_| format!("stored data use format {format} already"),
+            |_| format!("the data is already in storage format {format}"),
             now,
         )?;
         return Ok(Exit::Ok);
     }
     let wanted = Format { version: newest };
-    let what = format!("switch stored data from format {format} to {newest}");
+    let what = format!("upgrade the data from storage format {format} to {newest}");
     if let Some(exit) = args.dry.report(session, "format", &wanted, &what)? {
         return Ok(exit);
     }
     let switched = client.submit::<Format>(Method::PUT, "/format", json!(One(wanted))).await?;
-    let said = |_: &_| format!("stored data use format {} from now on", switched.version);
+    let said = |_: &_| format!("upgraded the data to storage format {}", switched.version);
     session.out.object("format", &switched, said, now)?;
     Ok(Exit::Ok)
 }

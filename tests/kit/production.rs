@@ -1,0 +1,35 @@
+//! Helpers for tests of a server in production: its certificates, its own incidents and the programs beside it.
+
+use crate::office::LIMIT;
+use crate::rig::Rig;
+
+/// A program that is killed when the test ends.
+pub struct Running(pub std::process::Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
+    }
+}
+
+/// Waits for an incident of the service `pd` with this status and this in its title; returns the title.
+pub fn own_incident(rig: &Rig, status: &str, part: &str) -> String {
+    let mut found = None;
+    rig.wait_until(&format!("an incident with {part:?} is {status}"), LIMIT, || {
+        let incidents = rig.list(&format!("/incidents?statuses[]={status}&date_range=all"), "incidents");
+        let mut titles =
+            incidents.iter().filter(|it| it["service"]["summary"] == "pd").map(|it| it["title"].to_string());
+        found = titles.find(|title| title.contains(part));
+        found.is_some()
+    });
+    found.unwrap()
+}
+
+/// Writes a self-signed `cert.pem` and its `key.pem` into the home directory.
+pub fn write_certificate(rig: &Rig, last_year: i32) {
+    let mut params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+    params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+    let key = rcgen::KeyPair::generate().unwrap();
+    std::fs::write(rig.home().join("cert.pem"), params.self_signed(&key).unwrap().pem()).unwrap();
+    std::fs::write(rig.home().join("key.pem"), key.serialize_pem()).unwrap();
+}

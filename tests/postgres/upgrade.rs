@@ -1,0 +1,50 @@
+//! A shared store in the first storage format, while servers of older releases report to it.
+
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_domain::format::{NEWEST, PREVIOUS};
+use pd_kit::office::has;
+use pd_kit::postgres::shared;
+use pd_kit::rig::Rig;
+use pd_store::shared::ProcessReport;
+use serde_json::json;
+
+use crate::{TIMEOUT, configuration, open, triggered};
+
+/// Publishes the status of a server called `old`, dated ahead so that it stays recent however slow the test is.
+fn report_peer(url: &str, version: &str, newest_format: u16) {
+    let text = json!({"node": "old", "version": version, "newest_format": newest_format}).to_string();
+    let report = ProcessReport { at: SystemClock::new().now().plus(TIMEOUT), text };
+    tokio::runtime::Runtime::new().unwrap().block_on(async {
+        open(url).await.presence().await.unwrap().report("old", report).await.unwrap();
+    });
+}
+
+#[test]
+fn each_format_is_enabled_only_when_every_server_can_read_it() {
+    let url = shared().new_url();
+    let mut rig = Rig::prepare(&configuration(&url));
+    rig.use_released_data("15bf717");
+    rig.ok(&["store", "init", &url]);
+    rig.ok(&["store", "copy", "sqlite:pd.db", &url, "--data", "data"]);
+
+    report_peer(&url, "0.2.0", 5);
+    rig.listen().unwrap();
+    let advice = "old (0.2.0). Upgrade every server to 0.3.0 first";
+    rig.wait_until("the server says what to do", TIMEOUT, || {
+        let health = rig.get("/health");
+        health.status == 503 && health.json().to_string().contains(advice) && rig.output().contains(advice)
+    });
+    assert_eq!(rig.trigger("meanwhile").status, 202);
+
+    report_peer(&url, "0.3.0", PREVIOUS);
+    let format = || rig.get("/status").json()["status"]["format"].take();
+    rig.wait_until("the data is migrated", TIMEOUT, || format() == PREVIOUS);
+    rig.wait_until("the event opens an incident", TIMEOUT, || triggered(&rig).contains("meanwhile"));
+    rig.ok(&["user", "invite", "hana@example.org", "--print"]);
+    has(&String::from_utf8_lossy(&rig.pd(&["store", "upgrade"]).stderr), &["format 7: old"]);
+    assert_eq!(format(), PREVIOUS);
+
+    report_peer(&url, "0.4.0", NEWEST);
+    rig.wait_until("the upgrade is accepted", TIMEOUT, || rig.pd(&["store", "upgrade"]).status.success());
+    assert_eq!(format(), NEWEST);
+}
