@@ -16,8 +16,8 @@ use pd_domain::incident::Status;
 use pd_domain::incidents::decide::decide;
 use pd_domain::incidents::input::Input;
 use pd_domain::incidents::state::State;
+use pd_domain::notify;
 use pd_domain::user::Role;
-use pd_domain::{format, notify};
 use pd_kit::bench::rules::{NOW, command, event, installation, median, submit, user};
 use uuid::Uuid;
 
@@ -54,7 +54,7 @@ fn measure(state: &State, answer: Answer, number: IncidentNumber) -> Duration {
 
 /// An installation in which so many incidents wait for its owner.
 fn with_incidents(count: usize) -> State {
-    let mut state = installation();
+    let state = installation();
     let events: Vec<_> = (0..count).map(event).collect();
     let state = events.chunks(1_000).fold(state, |state, batch| decide(&state, batch, NOW).state);
     assert_eq!(state.incidents.len(), events.len());

@@ -18,7 +18,7 @@ const DAYS: u32 = 7;
 
 /// Returns whether the bounds hold.
 pub(crate) fn run(options: &Options) -> bool {
-    let Some((primary, _standby)) = Server::pair() else { return false };
+    let (primary, _standby) = Server::pair();
     let names = ["pd, accepting alone", "pd, one dedup key", "pd, each event an incident and a page"];
     let mut ratios = [const { Vec::new() }; 3];
     for _ in 0..options.rounds {

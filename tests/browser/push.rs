@@ -1,10 +1,8 @@
 //! Web Push in the browser: the notification and its button.
 
-use pd_kit::doubles::http::Reply;
 use pd_kit::doubles::web_push::Subscription;
 use pd_kit::office::LIMIT;
-use pd_kit::office::{office, signed_in, status};
-use pd_kit::rig::browser::{Browser, Page};
+use pd_kit::office::{office, status};
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
 use std::time::Duration;

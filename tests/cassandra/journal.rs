@@ -10,14 +10,14 @@ use crate::store::{OnCluster, another_session, journal, namespace, store};
 use pd_kit::conformance::stores::{entry, fill, journal_name, read_all, retrying};
 
 /// One handle on the same journals for each of this many processes.
-async fn processes(count: usize) -> Option<(OnCluster, Vec<Arc<dyn JournalStore>>)> {
-    let cluster = store().await?;
+async fn processes(count: usize) -> (OnCluster, Vec<Arc<dyn JournalStore>>) {
+    let cluster = store().await;
     let shelf = namespace();
     let mut handles: Vec<Arc<dyn JournalStore>> = vec![retrying(journal(&cluster, shelf).await)];
     while handles.len() < count {
         handles.push(retrying(journal(&another_session(&cluster).await, shelf).await));
     }
-    Some((cluster, handles))
+    (cluster, handles)
 }
 
 /// Appends this many entries, numbered from `first`, wherever the next slot is; stops at a seal. Returns slot and

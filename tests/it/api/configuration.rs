@@ -125,7 +125,7 @@ async fn an_integration_lives() {
     world.call("DELETE", &one, None).await.expect(204);
     world.call("GET", &one, None).await.error(404);
     let mail = json!({"integration": {"type": "generic_email_inbound_integration"}});
-    world.call("POST", &path, Some(mail)).await.error(400);
+    world.call("POST", &path, Some(mail)).await.expect(201);
 }
 
 #[tokio::test]

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use futures_util::FutureExt as _;
 use pd_api::routes::{Route, SelfService, page_table, table};
 use pd_domain::access::Access;
-use pd_domain::command::Operation;
 use pd_domain::user::Role;
 use serde_json::{Value, json};
 

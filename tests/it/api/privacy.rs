@@ -4,7 +4,6 @@ use std::fmt::Write as _;
 
 use http_body_util::BodyExt as _;
 use pd_api::deps::Settings;
-use pd_domain::command::Operation;
 use pd_domain::event::EventAction;
 use serde_json::{Value, json};
 

@@ -1,8 +1,6 @@
 //! A full disk and a read-only disk, on a small separate file system.
 
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 use std::time::Duration;
 
 use base64::Engine as _;

@@ -17,7 +17,7 @@ use super::{clock, outcome_text};
 use pd_kit::doubles::twilio::{
     ACCOUNT, Failure, LANDLINE, NUMBER, Server, TOKEN, UNSUBSCRIBED, press, report, write,
 };
-use pd_kit::rig::{Rig, event};
+use pd_kit::rig::Rig;
 use pd_pipeline::notify::fixture;
 
 /// How long something immediate may take on a busy machine.

@@ -45,7 +45,6 @@ fn a_mail_is_answered_by_a_person_and_not_by_a_scanner() {
     let ann = world.create_user("ann-smith", &[ContactMethod::Email(0)]);
     let bob = world.create_user("bob", &[ContactMethod::Email(0)]);
     world.set_levels(&[(&ann, 60.0), (&bob, 60.0)]);
-    // Timelines say how a user answered once stored data use the new format.
     world.trigger("db1");
 
     let mail = world.mail.wait_for(1, SOON)[0].text();

@@ -20,9 +20,8 @@ fn start(mail: &smtp::Server, ntfy: &ntfy::Server) -> Rig {
         mail.address(),
         ntfy.url()
     );
-    let rig = Rig::start_with(&config);
-    // A new installation switches to the newest format soon after its first start.
-    rig
+
+    Rig::start_with(&config)
 }
 
 fn add(rig: &Rig, user: &str, kind: &str, address: &str) {

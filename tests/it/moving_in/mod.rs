@@ -11,7 +11,7 @@ mod setup;
 use std::time::Duration;
 
 use pd_kit::rig::Rig;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 const LIMIT: Duration = Duration::from_secs(60);
 

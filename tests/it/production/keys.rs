@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use pd_kit::rig::{Rig, event};
-use serde_json::json;
 
 use super::{LIMIT, has, run};
 
@@ -48,7 +47,7 @@ fn a_replaced_key_works_until_its_overlap_ends() {
 
 #[test]
 fn a_token_shows_its_last_use_also_after_a_restart() {
-    let mut rig = super::start("");
+    let mut rig = Rig::start();
     run(&rig, "umask 077; pd key create used -q > used; pd key create unused -q > unused");
     let position = |rig: &Rig| rig.get("/status").json()["status"]["stages"][0]["position"].as_u64().unwrap();
     let last_uses = |rig: &Rig| {

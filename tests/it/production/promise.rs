@@ -61,7 +61,7 @@ fn each_miss_is_there_with_its_cause() {
 
 #[test]
 fn refused_senders_lower_the_share_of_accepted_events() {
-    let mut rig = super::start("");
+    let mut rig = Rig::start();
     assert_eq!(rig.trigger("accepted").status, 202);
     assert_eq!(rig.post_event(&json!({"routing_key": "wrong"})).status, 400);
     assert_eq!(rig.term(), Some(0));

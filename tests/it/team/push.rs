@@ -1,13 +1,9 @@
 //! Web Push, from the server's encryption to the button in the notification.
 
-use std::time::Duration;
-
 use pd_kit::doubles::http::Reply;
 use pd_kit::doubles::web_push::Subscription;
-use pd_kit::office::{office, signed_in, status};
+use pd_kit::office::{office, signed_in};
 use pd_kit::rig::browser::{Browser, Page};
-use pd_kit::rig::chromium::Chromium;
-use serde_json::json;
 
 use super::{LIMIT, Office};
 

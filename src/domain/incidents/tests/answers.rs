@@ -133,8 +133,6 @@ fn contact_methods_keep_what_came_of_their_latest_messages() {
         (sent_at.is_some(), failed_at.is_some(), failure.as_deref().map(str::to_owned))
     };
     let (world, _) = run("0m trigger db; 1m page 1 reached");
-    assert_eq!(health(&world), (false, false, None), "older formats do not have it");
-    let (world, _) = run("0m trigger db; 1m page 1 reached");
     assert_eq!(health(&world), (true, false, None));
     let (world, _) = run("0m trigger db; 1m page 1 reached; 2m undelivered 1");
     assert_eq!(health(&world), (true, true, Some("no such number".to_owned())));

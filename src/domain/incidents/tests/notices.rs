@@ -97,6 +97,7 @@ fn told(world: &mut World) -> String {
                 )
             }
             Purpose::Post => format!("post {}", world.state.team_channels[&page.recipient.object_id()].name),
+            Purpose::Notice(_) => format!("notice {}", world.name(page.recipient.assume_user())),
             Purpose::StatusChange => format!("tell {}", world.name(page.recipient.assume_user())),
             _ => format!("page {}", world.name(page.recipient.assume_user())),
         })
@@ -118,7 +119,9 @@ fn each_handoff_is_told_once_for_each_rule() {
 
 #[test]
 fn an_override_at_short_notice_is_told_at_once() {
-    for (start, expected) in [(3, "1h cid Start 3h"), (1, "1h cid Start 1h")] {
+    for (start, expected) in
+        [(3, "notice ann, notice cid, 1h cid Start 3h"), (1, "notice ann, notice cid, 1h cid Start 1h")]
+    {
         let (mut world, schedule) = with_schedule();
         world.create(rule(&world, "cid", Occasion::ShiftStart, 24));
         let new = NewOverride { user: world.user("cid"), start: hour(start), end: hour(5) };

@@ -33,11 +33,11 @@ fn an_event_is_taken_once_whichever_door_it_comes_by() {
     // Twice in one batch, by another door, a day later: what was resolved stays resolved.
     world.now = world.now.plus(Duration::from_secs(24 * 60 * 60));
     let again = [1, 2].map(|door| event(&mut world, 1, EventAction::Trigger, "k", door));
-    assert_eq!(world.decide(&again), []);
+    assert!(matches!(world.decide(&again)[..], [Fact::EventsUnapplied(_)]));
     // So it does after a start from a snapshot.
     world.state = snapshot::restore(snapshot::records(&world.state));
     let again = event(&mut world, 1, EventAction::Trigger, "k", 3);
-    assert_eq!(world.decide(&[again]), []);
+    assert!(matches!(world.decide(&[again])[..], [Fact::EventsUnapplied(_)]));
     let another = event(&mut world, 3, EventAction::Trigger, "k", 1);
     world.decide(&[another]);
     assert_eq!(world.state.open_alerts.len(), 1);

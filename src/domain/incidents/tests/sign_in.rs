@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::script::run;
 use super::world::World;
 use crate::command::Operation;
 use crate::incidents::snapshot::{records, restore};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use proptest::prelude::*;
 
-use super::script::{check, run, since_start};
+use super::script::{check, check_paging, run, since_start};
 use super::world::{START, World, layer};
 use crate::command::{CommandOutput, CommandResult, Operation};
 use crate::id::{OverrideId, ScheduleId};
@@ -133,7 +133,7 @@ fn it_is_the_last_own_action_whatever_was_before() {
 
 #[test]
 fn acknowledged_work_is_weighed_anew() {
-    check(
+    check_paging(
         "schedule ops ann 10h; policy @ops 30m / eve 30m; hand-over; 0m trigger db; 1m ann ack 1; \
          2m bob cover ops cid 2m 50m; 3m cid ack 1; 4m bob undo; 5m",
         "0m: #1 opened, #1 level 1 ann (ann by ops), page ann
@@ -142,7 +142,7 @@ fn acknowledged_work_is_weighed_anew() {
          3m: #1 acknowledged
          4m: #1 triggered again, #1 level 1 ann (ann by ops), page ann",
     );
-    check(
+    check_paging(
         "schedule ops ann 10h; policy @ops 30m / eve 30m; hand-over; override ops cid 0m 50m; 0m trigger db; \
          1m cid ack 1; 2m bob uncover ops 1; 3m ann ack 1; 4m bob undo; 5m",
         "0m: #1 opened, #1 level 1 cid (cid by override of ops), page cid

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use pd_kit::doubles::twilio::{NUMBER, SERVICE, Server, TOKEN};
 use pd_kit::rig::Rig;
-use serde_json::json;
 
 use super::{ANN, BOB, SOON, open_and_page, start, statuses, user};
 

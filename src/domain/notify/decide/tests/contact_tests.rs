@@ -1,7 +1,6 @@
 //! Tests of contact methods: each goes out at once, and its first result is the last.
 
 use super::*;
-use crate::notify::evolve;
 
 fn outcome(id: &str, outcome: AttemptOutcome) -> Input {
     Input::Outcome { ids: parse(id), process: US, outcome, chance: 0 }

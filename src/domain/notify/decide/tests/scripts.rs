@@ -139,6 +139,8 @@ fn a_page_is_planned_and_claimed_in_one_entry() {
             (59.9, vec![Offer(US, ROOM)], ""),
             (60.0, vec![Offer(US, ROOM)], "us claims 1-1"),
             (61.0, vec![sent("1-1")], "sent 1-1"),
+            // The page is kept until no delivery report can arrive.
+            (3_662.0, vec![Page(2, &[], &[])], "page 2; unreached 2"),
         ],
     );
 }
