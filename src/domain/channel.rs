@@ -4,7 +4,6 @@
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
 
-use super::format;
 use super::privacy::PrivateData;
 
 #[derive(

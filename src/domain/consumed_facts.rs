@@ -21,6 +21,7 @@ impl incidents::fact::FactName {
             | Self::FormatEnabled
             | Self::DeliveryFailed => true,
             Self::Founded
+            | Self::RequiresFormat7
             | Self::LinksRevoked
             | Self::DoorOpened
             | Self::DoorClosed

@@ -16,7 +16,6 @@ use strum::VariantArray;
 
 use super::desired::fold_name;
 use super::event::Severity;
-use super::format;
 use super::id::{IntegrationId, ObjectId, PolicyId, ServiceId};
 use super::incidents::table::{Object, object_fields};
 use super::sealed::{Sealed, SealedKey};

@@ -1,5 +1,8 @@
 //! Status of a process and of the installation; an addition of `pd`.
 
+use std::time::Duration;
+
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::rest::envelope::named;
@@ -227,6 +230,48 @@ pub struct Status {
 }
 
 named! { Status: "status", "statuses"; }
+
+impl Status {
+    /// The newest storage format that any running server supports.
+    pub fn target_format(&self) -> u16 {
+        let formats = running(&self.processes, self.time()).map(|process| process.newest_format);
+        // The first release reports no format.
+        formats.fold(self.process.newest_format.max(1), u16::max)
+    }
+
+    /// Why `pd store upgrade` would fail.
+    pub fn upgrade_blocker(&self) -> Option<String> {
+        upgrade_blocker(self.target_format(), &self.processes, self.time())
+    }
+
+    fn time(&self) -> Timestamp {
+        Timestamp::parse(&self.now).unwrap_or(Timestamp::EPOCH)
+    }
+}
+
+/// Names the servers that cannot read a storage format, if there are any.
+pub fn upgrade_blocker(format: u16, reports: &[ProcessReport], now: Timestamp) -> Option<String> {
+    let outdated = running(reports, now).filter(|process| process.newest_format.max(1) < format);
+    let nodes: Vec<&str> = outdated.map(|process| process.node.as_str()).collect();
+    if nodes.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "these servers cannot read storage format {format}: {}. Upgrade them; a server that was shut down is ignored \
+         after ten minutes",
+        nodes.join(", ")
+    ))
+}
+
+/// The servers that may still be running. The limit is generous, because a format upgrade cannot be undone.
+fn running(reports: &[ProcessReport], now: Timestamp) -> impl Iterator<Item = &Process> {
+    reports
+        .iter()
+        .filter(move |report| {
+            Timestamp::parse(&report.told_at).is_none_or(|at| now.since(at) < Duration::from_mins(10))
+        })
+        .map(|report| &report.process)
+}
 
 /// `PUT /format`: the format of stored data that the installation uses from then on.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

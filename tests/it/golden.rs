@@ -106,6 +106,7 @@ fn facts_of_incidents_are_read_and_mean_what_they_meant() {
             "6/order-incidents.jsonl",
             "6/production-incidents.jsonl",
             "6/team-incidents.jsonl",
+            "7/format-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );
@@ -141,6 +142,7 @@ fn snapshots_of_incidents_are_read() {
     records.extend(lines("6/answers-snapshot.jsonl"));
     records.extend(lines("6/production-snapshot.jsonl"));
     records.extend(lines("6/team-snapshot.jsonl"));
+    records.extend(lines("7/format-snapshot.jsonl"));
     let parsed: Vec<snapshot::Record> =
         records.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
     let again: Vec<Value> = parsed.iter().map(|record| serde_json::to_value(record).unwrap()).collect();

@@ -175,6 +175,9 @@ fn installation(of: &Release) -> Rig {
 /// Starts the current server on the data. As no other process uses them, it switches to its own format, after it has
 /// copied the files. Data of that format need neither.
 fn upgrade(rig: &mut Rig, of: &Release) {
+    // An earlier start was killed during its backup.
+    let partial = rig.data().join(".backup-format-partial");
+    fs::create_dir(&partial).unwrap();
     rig.up();
     rig.wait_until("the data use the newest format", TIMEOUT, || {
         let status = rig.rest("GET", "/status", None)["status"].take();
@@ -184,6 +187,7 @@ fn upgrade(rig: &mut Rig, of: &Release) {
     let name = format!("/backup-format-{}-", of.format);
     let copies: Vec<_> = folders.filter(|path| path.to_str().unwrap().contains(&name)).collect();
     assert_eq!(copies.len(), usize::from(of.format < NEWEST), "{copies:?}");
+    assert!(!partial.exists());
     let Some(copy) = copies.first() else { return };
     // A downgrade restores the copy, which contains nothing that the earlier release does not know.
     let restored = rig.home().join("restored");

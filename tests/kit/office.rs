@@ -9,7 +9,6 @@ use crate::rig::Rig;
 use crate::rig::browser::Browser;
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
-use serde_json::json;
 
 /// A generous limit: the machine may be busy with other tests.
 pub const LIMIT: Duration = Duration::from_secs(90);

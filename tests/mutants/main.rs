@@ -1,6 +1,7 @@
 //! The mutation tier: the simulation must find each deliberate bug in `pd_base::mutants`.
-#![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests; the output names seeds")]
+#![allow(clippy::unwrap_used, reason = "tests")]
 
+use std::io::Write as _;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -87,7 +88,10 @@ fn deliberate_bugs_are_found() {
                 let modes = if MODES.contains(mode) { &MODES } else { std::slice::from_ref(mode) };
                 let seeds = 1..OTHER_SEEDS * (MODES.len() / modes.len()) as u64;
                 match seeds.flat_map(|seed| modes.iter().map(move |mode| (seed, *mode))).find(finds) {
-                    Some((seed, mode)) => println!("{mutant:?}: now found by {seed}, {mode:?}"),
+                    // Not with `println!`, whose output is shown only if the test fails.
+                    Some((seed, mode)) => {
+                        writeln!(std::io::stderr(), "{mutant:?}: now found by {seed}, {mode:?}").unwrap()
+                    }
                     None => missed.lock().unwrap().push(format!("{mutant:?}: {}", mutant.says())),
                 }
             }

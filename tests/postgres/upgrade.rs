@@ -41,10 +41,22 @@ fn each_format_is_enabled_only_when_every_server_can_read_it() {
     rig.wait_until("the data is migrated", TIMEOUT, || format() == PREVIOUS);
     rig.wait_until("the event opens an incident", TIMEOUT, || triggered(&rig).contains("meanwhile"));
     rig.ok(&["user", "invite", "hana@example.org", "--print"]);
-    has(&String::from_utf8_lossy(&rig.pd(&["store", "upgrade"]).stderr), &["format 7: old"]);
+    let output = |command: &str| {
+        String::from_utf8(
+            rig.shell(&format!("PD_URL={} PD_TOKEN={} pd {command} 2>&1", rig.url(), rig.context().token))
+                .stdout,
+        )
+        .unwrap()
+    };
+    for command in ["store upgrade", "store upgrade --dry-run", "status", "doctor"] {
+        has(&output(command), &["cannot read storage format 7: old"]);
+    }
     assert_eq!(format(), PREVIOUS);
 
     report_peer(&url, "0.4.0", NEWEST);
-    rig.wait_until("the upgrade is accepted", TIMEOUT, || rig.pd(&["store", "upgrade"]).status.success());
+    rig.wait_until("the status names the last step", TIMEOUT, || {
+        output("status").contains("run `pd store upgrade`")
+    });
+    rig.ok(&["store", "upgrade"]);
     assert_eq!(format(), NEWEST);
 }

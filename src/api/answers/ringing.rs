@@ -156,7 +156,6 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use pd_domain::format::CONVERSATIONS;
     use pd_domain::id::{IdKey, IncidentNumber};
     use pd_domain::incidents::state::Account;
 
@@ -196,8 +195,7 @@ mod tests {
             epoch: 0,
         };
         let incidents = incidents.iter().map(|it| (it.number, Arc::clone(it))).collect();
-        let mut state =
-            State { account: Some(account), incidents, format: CONVERSATIONS, ..State::default() };
+        let mut state = State { account: Some(account), incidents, ..State::default() };
         state.conversations.messages.insert(user, messages.iter().cloned().collect());
         let now = Timestamp::from_millis(START + 120_000);
         let Ringing { needed, vain } = ringing(&state, Channel::Pushover, now, Duration::from_secs(1500));

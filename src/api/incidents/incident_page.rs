@@ -23,7 +23,7 @@ use crate::answers::page::notice;
 use crate::answers::page_content::Notice;
 use crate::html::{self, Reached};
 use crate::rest::context::{Api, RequestContext};
-use crate::rest::error::{Error, Reply};
+use crate::rest::error::Reply;
 use crate::rest::links::Links;
 use crate::rest::query::Query;
 use crate::rest::{redaction, reply};

@@ -65,7 +65,7 @@ impl Resource for Schedule {
 impl Editable for Schedule {
     type Body = ScheduleUpdate;
 
-    fn edit(cx: &RequestContext, old: Option<&Self>, body: ScheduleUpdate) -> Result<Operation, Error> {
+    fn edit(_: &RequestContext, old: Option<&Self>, body: ScheduleUpdate) -> Result<Operation, Error> {
         let change = Box::new(change(old, body)?);
         Ok(match old {
             Some(old) => Operation::UpdateSchedule { id: old.id, change },

@@ -92,7 +92,7 @@ impl Resource for Team {
 impl Editable for Team {
     type Body = TeamUpdate;
 
-    fn edit(cx: &RequestContext, old: Option<&Self>, body: TeamUpdate) -> Result<Operation, Error> {
+    fn edit(_: &RequestContext, old: Option<&Self>, body: TeamUpdate) -> Result<Operation, Error> {
         let change = Box::new(TeamChange {
             test_before_shift: body.test_before_shift_in_minutes.map(|it| it.map(minutes)),
             name: body.name.map(Into::into),

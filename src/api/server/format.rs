@@ -1,22 +1,17 @@
 //! `/format`: enables a newer storage format. An addition of `pd`.
 
-use std::time::Duration;
-
 use pd_base::time::Timestamp;
 use pd_domain::access::Access::Administer;
 use pd_domain::command::Operation;
 use pd_domain::format;
 use pd_wire::rest::envelope::One;
-use pd_wire::status::{Format, Process, ProcessReport};
+use pd_wire::status::{Format, Process, ProcessReport, upgrade_blocker};
 
 use crate::rest::body::Body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{Error, Reply};
 use crate::rest::reply;
 use crate::routes::Routes;
-
-/// A process that has not reported for this long has ended.
-const ENDED_AFTER: Duration = Duration::from_secs(10 * 60);
 
 pub(crate) fn routes() -> Routes {
     Routes::default().put("/format", Administer, enable)
@@ -38,19 +33,7 @@ fn format_blocker(wanted: u16, process: &Process, peers: &[ProcessReport], now: 
         let reason = "this server has not discovered the other servers yet: try again in 30 seconds";
         return Some(Error::conflict(reason));
     }
-    let lives = |peer: &&ProcessReport| {
-        Timestamp::parse(&peer.told_at).is_some_and(|at| now.since(at) < ENDED_AFTER)
-            || peer.told_at.is_empty()
-    };
-    let old = peers.iter().filter(lives).filter(|peer| format::of(peer.process.newest_format) < wanted);
-    let old: Vec<&str> = old.map(|peer| peer.process.node.as_str()).collect();
-    (!old.is_empty()).then(|| {
-        Error::conflict(format!(
-            "these servers cannot read storage format {wanted}: {}. Upgrade them first. A server that was shut down is \
-             ignored after ten minutes",
-            old.join(", ")
-        ))
-    })
+    upgrade_blocker(wanted, peers, now).map(Error::conflict)
 }
 
 #[cfg(test)]

@@ -128,18 +128,24 @@ fn provider_line(provider: &Provider) -> String {
     format!("provider {} ({}): {state}", escape(&provider.name), escape(&provider.channel))
 }
 
-/// The format of stored data, and how to upgrade it. Older releases do not report it.
+/// The storage format, and what remains of an upgrade. The first release does not report it.
 fn format_line(status: &Status) -> String {
-    match (status.format, status.process.newest_format) {
+    match (status.format, upgrade_advice(status)) {
         (0, _) => String::new(),
-        (used, newest) if used < newest => {
-            let hint = format!(
-                "stored data use format {used}; `pd store upgrade` switches to {newest} when every node is updated"
-            );
-            format!("{}\n", Tone::Warning.paint(&hint))
+        (used, Some(advice)) => {
+            format!("{}\n", Tone::Warning.paint(&format!("storage format {used}; {}", escape(&advice))))
         }
-        (used, _) => format!("stored data use format {used}\n"),
+        (used, None) => format!("storage format {used}\n"),
     }
+}
+
+/// The next step of an unfinished upgrade.
+pub(super) fn upgrade_advice(status: &Status) -> Option<String> {
+    let target = status.target_format();
+    let is_pending = status.format.max(1) < target;
+    status
+        .upgrade_blocker()
+        .or_else(|| is_pending.then(|| format!("run `pd store upgrade` to enable format {target}")))
 }
 
 /// Empty without load.

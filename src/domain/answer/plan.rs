@@ -11,7 +11,7 @@ use std::time::Duration;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
-use super::conversation::{About, Conversations, DecidedAnswer, Delivery, KEPT_MAX, SentMessage};
+use super::conversation::{About, DecidedAnswer, Delivery, KEPT_MAX, SentMessage};
 use super::operations::{Changes, effect, may_answer};
 use super::words::{Target, Words, mentions_incident};
 use super::{ANSWER_LIFETIME, Answer, AnswerResult, Choice, Done, Effect, Refusal, Reply, Said, Writer};

@@ -14,7 +14,7 @@
 //! | 4 | | more channels, team channels, webhook subscriptions, notification ranks, delivery reports |
 //! | 5 | 0.2.0 | integration settings, change events, forwards, cron heartbeats, swaps, shadow rules |
 //! | 6 | 0.3.0 | replies in the journal, event ordering, sessions, time off, Web Push, compressed SQLite entries |
-//! | 7 | 0.4.0 | see [`Operation::min_format`] |
+//! | 7 | 0.4.0 | `RequiresFormat7`, which stops older releases |
 
 pub(crate) mod legacy;
 
@@ -176,7 +176,7 @@ mod tests {
             assert_eq!(check(needed, current), Ok(()), "{needed} in {current}");
         }
         for current in [0, PREVIOUS] {
-            let error = check(NEWEST, current).unwrap_err().to_string();
+            let error = check(NEWEST, current).expect_err("the format is too old").to_string();
             assert!(error.contains("run `pd store upgrade`"), "{error}");
         }
     }

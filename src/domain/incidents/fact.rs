@@ -74,6 +74,9 @@ pub enum Fact {
         format: u16,
         at: Timestamp,
     },
+    /// Follows `FormatEnabled` for format 7. It changes nothing, but older releases do not check the format number and
+    /// stop only at a name that they do not know.
+    RequiresFormat7 {},
     /// All earlier links to incident pages were revoked.
     LinksRevoked {
         /// In whole seconds; each revocation is later than the one before.

@@ -46,6 +46,8 @@ use crate::user::User;
 pub enum Record {
     /// The enabled format; absent in the first.
     Format(u16),
+    /// Keeps older releases from loading the snapshot, like the fact of the same name.
+    RequiresFormat7 {},
     /// When links to incident pages were last revoked; absent if never.
     LinksRevoked(Timestamp),
     Account(Account),
@@ -177,6 +179,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
     let links = Some(state.links_revoked_at).filter(|at| !is_epoch(at)).map(Record::LinksRevoked);
     format
         .into_iter()
+        .chain((state.format >= 7).then_some(Record::RequiresFormat7 {}))
         .chain(links)
         .chain(state.account.iter().map(|account| Record::Account(account.clone())))
         .chain(std::iter::once(Record::Counters(counters)))
@@ -268,6 +271,7 @@ pub fn restore(records: impl Iterator<Item = Record>) -> State {
 fn insert_record(state: &mut State, record: Record) {
     match record {
         Record::Format(format) => state.format = format,
+        Record::RequiresFormat7 {} => {}
         Record::LinksRevoked(at) => state.links_revoked_at = at,
         Record::Account(account) => state.account = Some(account),
         Record::Counters(counters) => {

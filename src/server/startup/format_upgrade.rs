@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use pd_base::clock::SharedClock;
+use pd_base::disk;
 use pd_base::time::Timestamp;
 use pd_domain::command::Operation;
 use pd_domain::format::{self, NEWEST, PREVIOUS, PREVIOUS_RELEASE};
@@ -21,6 +22,9 @@ use crate::status::{internal_service, peers};
 
 /// Copies the running installation into a new directory.
 pub type Backup = Arc<dyn Fn(&Path) -> Result<(), String> + Send + Sync>;
+
+/// The name of the backup until it is complete, so that a crash leaves nothing that looks usable.
+const PARTIAL_BACKUP: &str = ".backup-format-partial";
 
 /// The upgrade of a server on SQLite.
 pub(crate) struct FormatUpgrade {
@@ -76,7 +80,8 @@ impl FormatUpgrade {
         let directory = self.data_dir.at(format!("backup-format-{}-{at}", self.format()));
         tracing::info!(directory = %directory.display(), "backing up the data before upgrading its storage format");
         let backup = Arc::clone(&self.backup);
-        let result = tokio::task::spawn_blocking(move || backup(&directory)).await;
+        let partial = self.data_dir.at(PARTIAL_BACKUP);
+        let result = tokio::task::spawn_blocking(move || write_backup(&backup, &partial, &directory)).await;
         let result = result.unwrap_or_else(|error| Err(error.to_string()));
         self.has_backup = result.is_ok();
         result.map_err(|reason| format!("the pre-upgrade backup failed: {reason}"))
@@ -90,6 +95,16 @@ impl FormatUpgrade {
         tracing::warn!("{problem}");
         self.problem.send_replace(Some(problem));
     }
+}
+
+fn write_backup(backup: &Backup, partial: &Path, directory: &Path) -> Result<(), String> {
+    if partial.exists() {
+        std::fs::remove_dir_all(partial).map_err(|error| format!("{}: {error}", partial.display()))?;
+    }
+    backup(partial)?;
+    std::fs::rename(partial, directory)
+        .and_then(|()| disk::sync_dir(disk::parent_dir(directory)))
+        .map_err(|error| format!("{}: {error}", directory.display()))
 }
 
 /// Why this server may not start working on a shared store.
@@ -153,7 +168,7 @@ mod tests {
         assert_eq!(beside(report("b", "0.3.0", 6, 10)), None);
         assert_eq!(beside(report("b", "0.2.0", 5, 30)), None);
         for (version, newest_format) in [("0.2.0", 5), ("0.1.0", 0)] {
-            let reason = beside(report("b", version, newest_format, 10)).unwrap();
+            let reason = beside(report("b", version, newest_format, 10)).expect("the start is blocked");
             assert!(
                 reason.contains(&format!("b ({version}). Upgrade every server to 0.3.0 first")),
                 "{reason}"
@@ -165,6 +180,6 @@ mod tests {
     fn data_of_a_newer_release_blocks_the_start() {
         let blocker = |format| start_blocker(&State { format, ..State::default() }, &[], NOW);
         assert_eq!(blocker(NEWEST), None);
-        assert!(blocker(NEWEST + 1).unwrap().contains("newer release"));
+        assert!(blocker(NEWEST + 1).expect("the start is blocked").contains("newer release"));
     }
 }

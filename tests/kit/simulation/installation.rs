@@ -70,7 +70,9 @@ pub(super) fn installation(mode: Mode) -> &'static Installation {
         }),
         Mode::Upgrade => FIRST_FORMAT.get_or_init(|| {
             let mut builder = InstallationBuilder::new().with_services();
-            builder.facts.retain(|fact| !matches!(fact, Fact::FormatEnabled { .. }));
+            builder
+                .facts
+                .retain(|fact| !matches!(fact, Fact::FormatEnabled { .. } | Fact::RequiresFormat7 {}));
             builder.build()
         }),
         Mode::Answers => WITH_ANSWERS.get_or_init(|| InstallationBuilder::new().with_answers()),

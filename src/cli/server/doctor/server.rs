@@ -12,6 +12,7 @@ use pd_wire::status::{Process, Provider, Safeguards, Stage, Status, Store};
 use super::Finding;
 use crate::error::{TOKEN_HINT, report};
 use crate::on_call::mail_relays::MailRelays;
+use crate::server::status::upgrade_advice;
 use crate::session::Session;
 
 /// A larger difference shows wrong times, and pages count as overdue.
@@ -119,6 +120,9 @@ async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
     };
     findings.extend(clock(&status, asked, session.clock().now()));
     findings.push(version(&status));
+    if let Some(advice) = upgrade_advice(&status) {
+        findings.push(Finding::warn("upgrade", "the upgrade is not finished", advice));
+    }
     findings.extend(status_findings(&status));
     findings.extend(status.process.safeguards.iter().flat_map(safeguards));
     let check = Request::get("/check").with("weeks", "4");

@@ -7,7 +7,7 @@ use pd_wire::status::{Format, Status};
 use serde_json::json;
 
 use crate::dry_run::DryRun;
-use crate::error::Exit;
+use crate::error::{CliError, Exit};
 use crate::session::Session;
 
 const EXAMPLES: &str = "\
@@ -31,7 +31,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let client = session.client().await?;
     let status = client.one::<Status>(&Request::get("/status")).await?;
     // The first release reports no formats.
-    let (format, newest) = (status.format.max(1), status.process.newest_format.max(1));
+    let format = status.format.max(1);
+    let newest = status.target_format();
     let now = session.now();
     if format >= newest {
         let version = Format { version: format };
@@ -42,6 +43,10 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             now,
         )?;
         return Ok(Exit::Ok);
+    }
+    // The server checks this too, but not in a dry run, and not if it is itself the outdated one.
+    if let Some(reason) = status.upgrade_blocker() {
+        return Err(CliError::failed(reason).into());
     }
     let wanted = Format { version: newest };
     let what = format!("upgrade the data from storage format {format} to {newest}");

@@ -71,6 +71,11 @@ impl Draft {
         draft
     }
 
+    pub(super) fn enable_newest_format(&mut self) {
+        self.emit(Fact::FormatEnabled { format: format::NEWEST, at: self.now });
+        self.emit(Fact::RequiresFormat7 {});
+    }
+
     pub(super) fn finish(self) -> Decision {
         Decision { facts: self.facts, state: self.state }
     }

@@ -310,6 +310,7 @@ fn a_format_is_switched_to_once_and_never_back() {
     let records = |state: &State| serde_json::to_string(&snapshot::records(state).next()).unwrap();
     assert_eq!(world.state.format, format::NEWEST, "a new installation");
     world.state.format = format::PREVIOUS;
+    world.log.clear();
     let newest = format::NEWEST;
     assert_rejected(&mut world, Operation::EnableFormat { format: newest + 1 }, "formats up to");
     for (format, expected) in [
@@ -325,6 +326,9 @@ fn a_format_is_switched_to_once_and_never_back() {
         );
     }
     assert_eq!(world.state.format, newest);
+    let fences = world.log.iter().filter(|(_, fact)| *fact == Fact::RequiresFormat7 {});
+    assert_eq!(fences.count(), 1, "older releases stop at the upgrade");
+    assert!(snapshot::records(&world.state).any(|record| record == snapshot::Record::RequiresFormat7 {}));
     assert_eq!(records(&world.state), format!(r#"{{"Format":{newest}}}"#));
     assert_eq!(snapshot::restore(snapshot::records(&world.state)).format, newest);
 }

@@ -120,8 +120,9 @@ fn enable_format(draft: &mut Draft, format: u16) -> Result<CommandOutput, Reject
         let newest = format::NEWEST;
         return Err(check::invalid(format!("this release writes the formats up to {newest}, not {format}")));
     }
+    // The draft is already in the previous format, so only the newest one can be higher.
     if format > draft.state.format {
-        draft.emit(Fact::FormatEnabled { format, at: draft.now });
+        draft.enable_newest_format();
     }
     Ok(CommandOutput::Changed)
 }

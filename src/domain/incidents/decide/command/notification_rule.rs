@@ -25,7 +25,7 @@ pub(super) fn create(
     errors.unless(user.notification_rules.len() < RULES_MAX, || {
         format!("a user has at most {RULES_MAX} notification rules: remove one first")
     });
-    check_rule(draft, &user, &rule, &mut errors);
+    check_rule(&user, &rule, &mut errors);
     errors.into_invalid()?;
     draft.emit(Fact::NotificationRuleSet { user: user_id, rule });
     Ok(CommandOutput::Object(object))
@@ -41,7 +41,7 @@ pub(super) fn update(
     let old = find(&user, id)?;
     let rule = rule(id, fields);
     let mut errors = Errors::default();
-    check_rule(draft, &user, &rule, &mut errors);
+    check_rule(&user, &rule, &mut errors);
     errors.into_invalid()?;
     if rule != *old {
         draft.emit(Fact::NotificationRuleSet { user: user_id, rule });
@@ -72,7 +72,7 @@ fn find(user: &User, id: NotificationRuleId) -> Result<&NotificationRule, Reject
         .ok_or_else(|| check::not_found("notification rule", id))
 }
 
-fn check_rule(draft: &Draft, user: &User, rule: &NotificationRule, errors: &mut Errors) {
+fn check_rule(user: &User, rule: &NotificationRule, errors: &mut Errors) {
     match rule.on {
         Occasion::Page => errors.duration("start_delay", rule.delay, Duration::ZERO, DELAY_MAX),
         Occasion::Acknowledged | Occasion::Resolved => errors.unless(rule.delay.is_zero(), || {

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use super::check;
 use crate::command::{CommandOutput, Rejection, ResealedKey};
 use crate::id::{CalendarId, IntegrationId, UserId};
 use crate::incidents::decide::draft::Draft;

@@ -1,6 +1,6 @@
 //! Undoes a user's change of an override. See `docs/incidents.md` for the rules.
 
-use super::undo::{self, cannot_undo};
+use super::undo::cannot_undo;
 use super::{check, overrides};
 use crate::action::{ActionKind, LastAction, OverrideChange, UndoResult};
 use crate::command::{CommandOutput, Rejection};
