@@ -162,10 +162,10 @@ async fn config_check_says_what_serve_would() {
     let world = Machine::new();
     let file = world.path().join("pd.toml");
     std::fs::write(&file, "listen = \"0.0.0.0:80\"\n").unwrap();
-    assert_snapshot!(world.pd("config check --config pd.toml --data /srv/pd").await.snapshot_text(), @r"
+    assert_snapshot!(world.pd("config check --config pd.toml --data state").await.snapshot_text(), @r"
     pd.toml: ok
     listen	http://0.0.0.0:80
-    data	/srv/pd
+    data	state
     incidents	sqlite:pd.db
     e-mail	none
     = 0

@@ -87,6 +87,7 @@ fn an_idle_server_writes_nothing_and_hardly_runs() {
     assert_idle(rig.pid(), Duration::from_secs(12), 100);
     assert_eq!(written(rig.pid()), bytes, "something was written");
     assert_eq!(modified(), files, "something was written");
-    let resident = status_kib(rig.pid(), "VmRSS:");
-    assert!(resident < 120 * 1024, "{resident} KiB");
+    // Not the mapped code of the unoptimized binary, which is about 96 MiB and depends on how it was built.
+    let resident = status_kib(rig.pid(), "RssAnon:");
+    assert!(resident < 24 * 1024, "{resident} KiB");
 }

@@ -5,6 +5,7 @@ use std::io::{Read as _, Write as _};
 use std::num::NonZeroU16;
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -15,6 +16,8 @@ use super::{Rig, poll, pseudo_terminal, system};
 const TIMEOUT: Duration = Duration::from_secs(40);
 
 pub struct Screen {
+    /// Ends when the terminal is closed and all output has been parsed.
+    reader: JoinHandle<()>,
     child: Child,
     keys: File,
     parser: Arc<Mutex<vt100::Parser>>,
@@ -49,13 +52,13 @@ impl Screen {
         let size = |number| NonZeroU16::new(number).unwrap();
         let seen = Arc::new(Mutex::new(vt100::Parser::new(size(rows), size(columns), 100)));
         let (mut output, parser) = (ours.try_clone().unwrap(), Arc::clone(&seen));
-        std::thread::spawn(move || {
+        let reader = std::thread::spawn(move || {
             let mut bytes = [0; 4096];
             while let Ok(read @ 1..) = output.read(&mut bytes) {
                 parser.lock().unwrap().process(&bytes[..read]);
             }
         });
-        Self { child, keys: ours, parser: seen }
+        Self { reader, child, keys: ours, parser: seen }
     }
 
     pub fn type_keys(&self, keys: &str) {
@@ -107,6 +110,8 @@ impl Screen {
             status = self.child.try_wait().unwrap();
             status.is_some()
         });
+        // The last output may not be on the screen yet. A background child can keep the terminal open, hence the limit.
+        poll(Duration::from_secs(5), || self.reader.is_finished());
         status.and_then(|status| status.code())
     }
 }
