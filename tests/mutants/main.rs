@@ -35,7 +35,7 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::NoClockBound, 3, Mode::Overload),
     (Mutant::StaleResolveApplies, 3, Mode::Liveness),
     (Mutant::UnknownSentAgain, 1, Mode::Safety),
-    (Mutant::DeadlineIgnored, 13, Mode::Safety),
+    (Mutant::DeadlineIgnored, 4, Mode::Upgrade),
     (Mutant::NoLastLook, 2, Mode::Liveness),
     (Mutant::RetryWithoutBudget, 10, Mode::Overload),
     (Mutant::MissedRoundsCaughtUp, 1, Mode::Overload),

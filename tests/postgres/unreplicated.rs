@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
 
 use bytes::Bytes;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_kit::archived::{Closed, event};
 use pd_kit::postgres::{HOSTILE_DEFAULTS, Server, url};
+use pd_kit::rig::poll;
 use pd_store::archive::{Archive as _, Filter};
 use pd_store::journal::{AppendResult, JournalName, Seq, Snapshot};
 use pd_store::shared::SharedJournals;
@@ -181,7 +183,9 @@ fn fail_over(how: Interruption) -> BTreeSet<Mutant> {
     // Nobody has relied on them, so each process goes on, and none sees a loss.
     for (_, operation, process, log) in steps.iter().filter(|(mutant, ..)| mutant.is_none()) {
         runtime.block_on(settled(async || process.journals.extent(log).await));
-        assert!(runtime.block_on(process.is_answered(*operation, log)), "{operation:?}");
+        // The archive's index may be up to a second behind the writes of other processes.
+        let limit = if *operation == CountIncidents { crate::TIMEOUT } else { Duration::ZERO };
+        assert!(poll(limit, || runtime.block_on(process.is_answered(*operation, log))), "{operation:?}");
     }
     answered.into_iter().filter_map(|(mutant, _)| mutant).collect()
 }
