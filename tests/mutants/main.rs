@@ -33,7 +33,7 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::NeverStepsIn, 4, Mode::Overload),
     (Mutant::TimerKeptAfterAck, 1, Mode::Safety),
     (Mutant::NoClockBound, 3, Mode::Overload),
-    (Mutant::StaleResolveApplies, 3, Mode::Liveness),
+    (Mutant::StaleResolveApplies, 838, Mode::Safety),
     (Mutant::UnknownSentAgain, 1, Mode::Safety),
     (Mutant::DeadlineIgnored, 4, Mode::Upgrade),
     (Mutant::NoLastLook, 2, Mode::Liveness),
