@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use pd_kit::bench::server::written;
 use pd_kit::rig::Rig;
+use pd_kit::rig::power::list_files;
 use pd_kit::rig::system::assert_idle;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -81,13 +82,20 @@ fn an_idle_server_writes_nothing_and_hardly_runs() {
         files.sort();
         files
     };
+    // The first read after a write updates a file's access time, which some file systems count as a write by the reader.
+    // A background job reads the stores at a random time, so this test must read them first.
+    for file in list_files(rig.data()) {
+        std::fs::read(rig.data().join(file)).unwrap();
+    }
     let bytes = written(rig.pid());
     let files = modified();
     // Its timers cause about 25 wakeups per second.
     assert_idle(rig.pid(), Duration::from_secs(12), 100);
     assert_eq!(written(rig.pid()), bytes, "something was written");
     assert_eq!(modified(), files, "something was written");
-    // Not the mapped code of the unoptimized binary, which is about 96 MiB and depends on how it was built.
-    let resident = status_kib(rig.pid(), "RssAnon:");
-    assert!(resident < 24 * 1024, "{resident} KiB");
+    let resident = status_kib(rig.pid(), "VmRSS:");
+    assert!(resident < 120 * 1024, "{resident} KiB");
+    // Most of that is the code of the unoptimized binary.
+    let allocated = status_kib(rig.pid(), "RssAnon:");
+    assert!(allocated < 24 * 1024, "{allocated} KiB");
 }
