@@ -96,7 +96,7 @@ async fn show(visit: Visit, Query(wanted): Query<Fields>) -> Reply {
     let (today, weeks) = (zone.civil(visit.now).date(), wanted.weeks.unwrap_or(2).clamp(1, 4));
     let end = today.saturating_add(i64::from(weeks).weeks());
     let range = Span { start: zone.instant(today.into()), end: zone.instant(end.into()) };
-    let all = state.schedules.by_name().filter_map(|id| state.schedules.get(id));
+    let all = state.schedules.by_name().filter_map(|id| state.schedules.get(&id));
     let mut all =
         Vec::from_iter(all.filter(|it| it.name.to_lowercase().contains(wanted.q.to_lowercase().trim())));
     all.sort_by_cached_key(|schedule| !schedule.names(me, visit.now));

@@ -85,7 +85,7 @@ fn policy_of(state: &State, policies: &[PolicyId]) -> Option<PolicyId> {
 
 /// Every incident has a service: the first of these policies, or else the oldest.
 fn service_of(state: &State, policies: impl Iterator<Item = PolicyId>) -> Option<&Arc<Service>> {
-    let oldest = state.services.by_age().filter_map(|id| state.services.get(id));
+    let oldest = state.services.by_age().filter_map(|id| state.services.get(&id));
     policies
         .flat_map(|policy| state.services.referrers(policy))
         .chain(oldest)

@@ -103,7 +103,7 @@ pub(super) fn choices<T: Object>(
     table: &Table<T>,
     label: impl Fn(&T) -> Option<String>,
 ) -> Choices {
-    let all = table.by_name().filter_map(|id| table.get(id));
+    let all = table.by_name().filter_map(|id| table.get(&id));
     let labelled =
         all.filter_map(|it| Some((Into::<pd_domain::id::ObjectId>::into(it.id()).to_string(), label(it)?)));
     (heading, labelled.take(CHOICES_MAX).collect())

@@ -108,7 +108,7 @@ fn show(visit: &Visit, page: &'static str, cards: Vec<Card>, wanted: Wanted, mut
 }
 
 fn found<'a, T: Object>(table: &'a Table<T>, wanted: &Wanted) -> impl Iterator<Item = &'a T> + use<'a, T> {
-    let (words, all) = (wanted.q.trim().to_lowercase(), table.by_name().filter_map(|id| table.get(id)));
+    let (words, all) = (wanted.q.trim().to_lowercase(), table.by_name().filter_map(|id| table.get(&id)));
     all.map(|it| &**it).filter(move |it| it.name().to_lowercase().contains(&words)).take(CARDS_MAX)
 }
 

@@ -74,7 +74,7 @@ impl ShiftChart {
         ));
         // By their place among all users, so that each has one colour in all charts.
         let everybody = Vec::from_iter(view.state.users.by_age());
-        let colour = |user: UserId| match everybody.iter().position(|it| **it == user) {
+        let colour = |user: UserId| match everybody.iter().position(|id| *id == user) {
             _ if user == visit.user.id => "own",
             place => COLOURS[place.unwrap_or(0) % COLOURS.len()],
         };

@@ -42,12 +42,12 @@ pub(crate) fn list_page<'a, T: Object>(
     ask: PageRequest,
     filter: Option<&dyn Fn(&T) -> bool>,
 ) -> (Vec<&'a Arc<T>>, Page) {
-    let ids: Box<dyn Iterator<Item = &T::Id>> = match order {
+    let ids: Box<dyn Iterator<Item = T::Id>> = match order {
         Order::Age => Box::new(table.by_age()),
         Order::Name => Box::new(table.by_name()),
         Order::NameDescending => Box::new(table.by_name().rev()),
     };
     let is_wanted = |id: &T::Id| filter.is_none_or(|filter| table.get(id).is_some_and(|it| filter(it)));
-    let (ids, page) = ask.take_page(ids.filter(|id| is_wanted(id)));
-    (ids.into_iter().filter_map(|id| table.get(id)).collect(), page)
+    let (ids, page) = ask.take_page(ids.filter(is_wanted));
+    (ids.into_iter().filter_map(|id| table.get(&id)).collect(), page)
 }

@@ -30,7 +30,7 @@ async fn list(cx: RequestContext) -> Reply {
     let offset = cx.query.parse_all("after", "a cursor of this list")?.pop().unwrap_or(asked.offset);
     let asked = PageRequest { offset, ..asked };
     let services = cx.state.services.by_age().filter(|id| wanted.is_empty() || wanted.contains(id));
-    let services = services.filter_map(|id| cx.state.services.get(id));
+    let services = services.filter_map(|id| cx.state.services.get(&id));
     let (services, page) = asked.take_page(services.filter(|service| service.grouping.is_some()));
     let mut body = json!(page);
     body["alert_grouping_settings"] = services.iter().filter_map(|service| setting(&view, service)).collect();

@@ -40,7 +40,7 @@ async fn list(cx: RequestContext) -> Reply {
 /// Oldest first.
 pub(crate) fn valid(cx: &RequestContext) -> impl Iterator<Item = &Arc<Token>> {
     let (all, now) =
-        (cx.state.tokens.by_age().filter_map(|id| cx.state.tokens.get(id)), cx.deps().clock.now());
+        (cx.state.tokens.by_age().filter_map(|id| cx.state.tokens.get(&id)), cx.deps().clock.now());
     all.filter(move |token| token.session.is_some() && token.is_valid(&cx.state, now))
 }
 

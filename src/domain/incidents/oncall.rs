@@ -59,7 +59,7 @@ pub fn iter_on_call<'a>(
     let theirs = users.iter().flat_map(|user| state.schedules.referrers(*user)).map(|schedule| schedule.id);
     let theirs: BTreeSet<ScheduleId> = theirs.collect();
     let policies = state.policies.by_age().filter(move |id| asked.is_empty() || asked.contains(id));
-    let policies = policies.filter_map(|id| state.policies.get(id));
+    let policies = policies.filter_map(|id| state.policies.get(&id));
     let levels =
         policies.flat_map(|policy| (1u32..).zip(&policy.rules).map(|(level, rule)| (policy.id, level, rule)));
     let mut seen: BTreeSet<(PolicyId, u32, UserId)> = BTreeSet::new();

@@ -200,12 +200,42 @@ impl<T: Object + PartialEq + Serialize> AnyTable for Table<T> {
 #[derive(Clone, PartialEq, Debug)]
 pub struct Table<T: Object> {
     objects: OrdMap<T::Id, Arc<T>>,
+    indices: Indices,
+}
+
+/// Holds untyped ids, so that its sets are compiled once instead of once per kind of object.
+#[derive(Clone, Default, PartialEq, Debug)]
+struct Indices {
     /// By name, regardless of case and surrounding spaces.
-    names: OrdSet<(Arc<str>, T::Id)>,
-    ages: OrdSet<(Timestamp, T::Id)>,
-    unique_keys: OrdSet<(Arc<str>, T::Id)>,
+    names: OrdSet<(Arc<str>, ObjectId)>,
+    ages: OrdSet<(Timestamp, ObjectId)>,
+    unique_keys: OrdSet<(Arc<str>, ObjectId)>,
     /// Each referenced object, with the object that refers to it.
-    referrers: OrdSet<(ObjectId, T::Id)>,
+    referrers: OrdSet<(ObjectId, ObjectId)>,
+}
+
+impl Indices {
+    fn update(&mut self, id: ObjectId, old: Option<ObjectKeys>, new: Option<ObjectKeys>) {
+        if old == new {
+            return;
+        }
+        if let Some(ObjectKeys { name, created_at, unique_key, references }) = old {
+            self.names.remove(&(name, id));
+            self.ages.remove(&(created_at, id));
+            if let Some(key) = unique_key {
+                self.unique_keys.remove(&(key, id));
+            }
+            for other in references {
+                self.referrers.remove(&(other, id));
+            }
+        }
+        if let Some(ObjectKeys { name, created_at, unique_key, references }) = new {
+            self.names.insert((name, id));
+            self.ages.insert((created_at, id));
+            self.unique_keys.extend(unique_key.map(|key| (key, id)));
+            self.referrers.extend(references.into_iter().map(|other| (other, id)));
+        }
+    }
 }
 
 /// An object's entries in the indices.
@@ -233,13 +263,13 @@ impl<T: Object> Table<T> {
     pub fn insert(&mut self, object: Arc<T>) -> Option<Arc<T>> {
         let (id, new) = (object.id(), ObjectKeys::of(&*object));
         let old = self.objects.insert(id, object);
-        self.reindex(id, old.as_ref().map(|old| ObjectKeys::of(&**old)), Some(new));
+        self.indices.update(id.into(), old.as_ref().map(|old| ObjectKeys::of(&**old)), Some(new));
         old
     }
 
     pub fn remove(&mut self, id: &T::Id) -> Option<Arc<T>> {
         let old = self.objects.remove(id)?;
-        self.reindex(*id, Some(ObjectKeys::of(&*old)), None);
+        self.indices.update((*id).into(), Some(ObjectKeys::of(&*old)), None);
         Some(old)
     }
 
@@ -249,75 +279,48 @@ impl<T: Object> Table<T> {
         let old = ObjectKeys::of(object);
         let result = change(object);
         let new = ObjectKeys::of(object);
-        self.reindex(*id, Some(old), Some(new));
+        self.indices.update((*id).into(), Some(old), Some(new));
         Some(result)
-    }
-
-    fn reindex(&mut self, id: T::Id, old: Option<ObjectKeys>, new: Option<ObjectKeys>) {
-        if old == new {
-            return;
-        }
-        if let Some(ObjectKeys { name, created_at, unique_key, references }) = old {
-            self.names.remove(&(name, id));
-            self.ages.remove(&(created_at, id));
-            if let Some(key) = unique_key {
-                self.unique_keys.remove(&(key, id));
-            }
-            for other in references {
-                self.referrers.remove(&(other, id));
-            }
-        }
-        if let Some(ObjectKeys { name, created_at, unique_key, references }) = new {
-            self.names.insert((name, id));
-            self.ages.insert((created_at, id));
-            self.unique_keys.extend(unique_key.map(|key| (key, id)));
-            self.referrers.extend(references.into_iter().map(|other| (other, id)));
-        }
     }
 
     /// Objects with this name, regardless of case and surrounding spaces, by id.
     pub fn with_name(&self, name: &str) -> impl Iterator<Item = &Arc<T>> {
-        self.lookup(&self.names, fold_name(name).into())
+        self.lookup(&self.indices.names, fold_name(name).into())
     }
 
     pub fn with_unique_key(&self, key: &str) -> Option<&Arc<T>> {
-        self.lookup(&self.unique_keys, key.into()).next()
+        self.lookup(&self.indices.unique_keys, key.into()).next()
     }
 
     /// Objects that refer to this one, by id.
     pub fn referrers(&self, object: impl Into<ObjectId>) -> impl Iterator<Item = &Arc<T>> {
-        self.lookup(&self.referrers, object.into())
+        self.lookup(&self.indices.referrers, object.into())
     }
 
     /// All ids, by name regardless of case, then by id.
-    pub fn by_name(&self) -> impl DoubleEndedIterator<Item = &T::Id> {
-        self.names.iter().map(|(_, id)| id)
+    pub fn by_name(&self) -> impl DoubleEndedIterator<Item = T::Id> {
+        self.indices.names.iter().map(|(_, id)| T::Id::from(*id))
     }
 
     /// All ids, oldest first.
-    pub fn by_age(&self) -> impl DoubleEndedIterator<Item = &T::Id> {
-        self.ages.iter().map(|(_, id)| id)
+    pub fn by_age(&self) -> impl DoubleEndedIterator<Item = T::Id> {
+        self.indices.ages.iter().map(|(_, id)| T::Id::from(*id))
     }
 
     fn lookup<'a, A: Ord + Clone + 'a>(
         &'a self,
-        index: &'a OrdSet<(A, T::Id)>,
+        index: &'a OrdSet<(A, ObjectId)>,
         key: A,
     ) -> impl Iterator<Item = &'a Arc<T>> + use<'a, A, T> {
-        let from = index.range((key.clone(), T::Id::from(ObjectId::FIRST))..);
-        from.take_while(move |(known, _)| *known == key).filter_map(|(_, id)| self.objects.get(id))
+        let from = index.range((key.clone(), ObjectId::FIRST)..);
+        from.take_while(move |(known, _)| *known == key)
+            .filter_map(|(_, id)| self.objects.get(&T::Id::from(*id)))
     }
 }
 
 impl<T: Object> Default for Table<T> {
     fn default() -> Self {
-        Self {
-            objects: OrdMap::new(),
-            names: OrdSet::new(),
-            ages: OrdSet::new(),
-            unique_keys: OrdSet::new(),
-            referrers: OrdSet::new(),
-        }
+        Self { objects: OrdMap::new(), indices: Indices::default() }
     }
 }
 

@@ -86,9 +86,9 @@ proptest! {
         }
         let mut sorted = all.clone();
         sorted.sort_by_key(|it| (fold_name(&it.name), it.id));
-        prop_assert_eq!(table.by_name().copied().collect::<Vec<_>>(), sorted.iter().map(|it| it.id).collect::<Vec<_>>());
+        prop_assert_eq!(table.by_name().collect::<Vec<_>>(), sorted.iter().map(|it| it.id).collect::<Vec<_>>());
         sorted.sort_by_key(|it| (it.created_at, it.id));
-        prop_assert_eq!(table.by_age().copied().collect::<Vec<_>>(), sorted.iter().map(|it| it.id).collect::<Vec<_>>());
+        prop_assert_eq!(table.by_age().collect::<Vec<_>>(), sorted.iter().map(|it| it.id).collect::<Vec<_>>());
         // However it was built, it equals the table that a snapshot restores.
         prop_assert_eq!(all.iter().copied().cloned().collect::<Table<_>>(), table.clone());
     }
