@@ -38,6 +38,15 @@ fn lines(file: &str) -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
+/// Reads bytes, as the server does. `from_str` would compile a second copy of every deserializer.
+fn parse<T: DeserializeOwned>(line: &str) -> T {
+    serde_json::from_slice(line.as_bytes()).unwrap()
+}
+
+fn stored(record: &impl Serialize) -> Value {
+    serde_json::from_slice(&serde_json::to_vec(record).unwrap()).unwrap()
+}
+
 fn entry(body: &str) -> Entry {
     let body = Bytes::from(body.to_owned());
     Entry { id: Uuid::nil(), writer: Uuid::nil(), at: Timestamp::EPOCH, format: FORMAT, body }
@@ -143,10 +152,9 @@ fn snapshots_of_incidents_are_read() {
     records.extend(lines("6/production-snapshot.jsonl"));
     records.extend(lines("6/team-snapshot.jsonl"));
     records.extend(lines("7/format-snapshot.jsonl"));
-    let parsed: Vec<snapshot::Record> =
-        records.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let again: Vec<Value> = parsed.iter().map(|record| serde_json::to_value(record).unwrap()).collect();
-    let before: Vec<Value> = records.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let parsed: Vec<snapshot::Record> = records.iter().map(|line| parse(line)).collect();
+    let again: Vec<Value> = parsed.iter().map(stored).collect();
+    let before: Vec<Value> = records.iter().map(|line| parse(line)).collect();
     assert_eq!(again, before);
     let state = snapshot::restore(parsed.into_iter());
     assert_eq!((state.incidents_total, state.incidents.len(), state.users.len()), (3, 3, 1));
@@ -177,15 +185,15 @@ fn facts_of_notifications_are_read() {
 #[test]
 fn snapshots_of_notifications_are_read() {
     let read = |lines: &[String]| -> notify::state::State {
-        notify::snapshot::restore(lines.iter().map(|line| serde_json::from_str(line).unwrap()))
+        notify::snapshot::restore(lines.iter().map(|line| parse(line)))
     };
     let write = |state: &notify::state::State| -> Vec<Value> {
-        notify::snapshot::records(state).map(|record| serde_json::to_value(record).unwrap()).collect()
+        notify::snapshot::records(state).map(|record| stored(&record)).collect()
     };
     let records = lines("4/answers-snapshot-notify.jsonl");
     let state = read(&records);
     assert_eq!((state.pages.len(), state.notifications.len(), state.awaited_reports.len()), (3, 1, 2));
-    let before: Vec<Value> = records.iter().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let before: Vec<Value> = records.iter().map(|line| parse(line)).collect();
     assert_eq!(write(&state), before);
     // In earlier formats, a bundling window held back every notification.
     let window = r#"{"Window":[["email","PUJ8JN8"],1795304352000]}"#;
@@ -217,7 +225,7 @@ fn commands_are_read() {
     ]
     .iter()
     .flat_map(|file| lines(file))
-    .map(|line| serde_json::from_str(&line).unwrap())
+    .map(|line| parse(&line))
     .collect();
     let operations: Vec<_> = commands.iter().map(|command| &command.operation).collect();
     assert_eq!(serialized_names(&operations), names(Operation::VARIANTS));
@@ -225,8 +233,7 @@ fn commands_are_read() {
 
 #[test]
 fn notices_are_read() {
-    let notices: Vec<Notice> =
-        lines("6/team-notices.jsonl").iter().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let notices: Vec<Notice> = lines("6/team-notices.jsonl").iter().map(|line| parse(line)).collect();
     assert_eq!(serialized_names(&notices).len(), variant_names("src/domain/notice.rs", "Notice").len());
 }
 

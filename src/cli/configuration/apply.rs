@@ -1,6 +1,6 @@
 //! `pd apply`: applies configuration files.
 
-mod files;
+pub(crate) mod files;
 mod plan;
 
 use std::io::IsTerminal as _;

@@ -6,6 +6,7 @@ use pd_wire::rest::envelope::One;
 use toml_edit::visit_mut::VisitMut;
 use toml_edit::{Array, DocumentMut, Formatted, InlineTable, Item, Table, Value};
 
+use super::apply::files;
 use crate::error::{CliError, Exit};
 use crate::output::{Format, escape_json, pretty};
 use crate::session::Session;
@@ -87,7 +88,7 @@ fn only(all: Configuration, kinds: &[String]) -> anyhow::Result<Configuration> {
     if let Some(lists) = all.as_object_mut() {
         lists.retain(|name, _| kinds.iter().any(|kind| kind.trim() == name));
     }
-    Ok(serde_json::from_value(all)?)
+    Ok(files::from_json(&all).map_err(CliError::failed)?)
 }
 
 /// Formats the file as if written by hand: short items are on one line.
@@ -174,6 +175,6 @@ mod tests {
         let text = toml_of(&all).unwrap();
         assert!(!text.contains(['\u{202e}', '\u{9b}', '\u{1b}']), "{text:?}");
         assert!(text.contains('\u{200c}'), "{text:?}");
-        assert_eq!(toml::from_str::<Configuration>(&text).unwrap(), all);
+        assert_eq!(files::parse(&text, files::FileFormat::Toml).unwrap(), all);
     }
 }

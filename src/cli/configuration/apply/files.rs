@@ -63,7 +63,8 @@ impl Files {
                 files.add(&file.display().to_string(), &text, form, &mut left)?;
             }
         }
-        files.configuration = serde_json::from_value(json!(std::mem::take(&mut files.lists)))?;
+        files.configuration =
+            from_json(&json!(std::mem::take(&mut files.lists))).map_err(CliError::failed)?;
         Ok(files)
     }
 
@@ -98,7 +99,7 @@ impl Files {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum FileFormat {
+pub(crate) enum FileFormat {
     Toml,
     Json,
     Yaml,
@@ -169,7 +170,7 @@ fn find(path: &Path, depth: usize, found: &mut Vec<PathBuf>) -> anyhow::Result<(
     Ok(())
 }
 
-fn parse(text: &str, form: FileFormat) -> Result<Configuration, String> {
+pub(crate) fn parse(text: &str, form: FileFormat) -> Result<Configuration, String> {
     let value = match form {
         FileFormat::Json => serde_json::from_str(text).map_err(|error| format!("it is not JSON: {error}"))?,
         FileFormat::Yaml => serde_saphyr::from_str(text).map_err(|error| {
@@ -185,8 +186,13 @@ fn parse(text: &str, form: FileFormat) -> Result<Configuration, String> {
             toml_to_json(value)
         }
     };
-    serde_path_to_error::deserialize::<_, Configuration>(&value).map_err(|error| {
-        let path = object_path(&value, &error.path().to_string());
+    from_json(&value)
+}
+
+/// Every file format goes through JSON, because each further deserializer of this large type slows down the build.
+pub(crate) fn from_json(value: &Value) -> Result<Configuration, String> {
+    serde_path_to_error::deserialize(value).map_err(|error| {
+        let path = object_path(value, &error.path().to_string());
         format!("{path}: {}", error.into_inner())
     })
 }

@@ -9,7 +9,7 @@ use http::Method;
 use pd_base::kind::Kind;
 use pd_client::contexts::Contexts;
 use pd_client::{Client, Error, Request, Secret, Target, Timeouts, events};
-use pd_wire::configuration::{Apply, Configuration};
+use pd_wire::configuration::Apply;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::heartbeat::Heartbeat;
 use pd_wire::rest::reference::ReferenceInput;
@@ -19,6 +19,7 @@ use pd_wire::rest::user::User;
 use serde_json::{Value, json};
 
 use super::story::{HEARTBEAT_KEY, Pace, StepAction, TEAM};
+use crate::configuration::apply::files::{self, FileFormat};
 use crate::error::CliError;
 use crate::incidents::change_status::TargetStatus;
 use crate::session::Session;
@@ -46,7 +47,8 @@ pub(super) async fn prepare(session: &Session, contexts: &Path, pace: Pace) -> a
     let name = contexts.current().unwrap_or("local").to_owned();
     let target = contexts.get(&name)?.resolve()?;
     let owner = session.client_with(target, TIMEOUTS)?;
-    let mut team: Configuration = toml::from_str(TEAM).context("the team of the demo")?;
+    let mut team =
+        files::parse(TEAM, FileFormat::Toml).map_err(anyhow::Error::msg).context("the team of the demo")?;
     pace.apply(&mut team);
     let names: Vec<(String, String)> =
         team.users.iter().flatten().map(|user| (user.name.clone(), user.email.clone())).collect();

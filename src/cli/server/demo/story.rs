@@ -274,9 +274,10 @@ pub(super) fn pace(text: &str) -> Result<Pace, String> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
+    use crate::configuration::apply::files::{self, FileFormat};
 
     fn team() -> Configuration {
-        toml::from_str(TEAM).unwrap()
+        files::parse(TEAM, FileFormat::Toml).unwrap()
     }
 
     #[test]
