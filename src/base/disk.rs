@@ -36,8 +36,13 @@ pub fn replace_by_way_of(new: &Path, path: &Path, content: &[u8]) -> io::Result<
     file.set_permissions(Permissions::from_mode(0o600))?;
     file.write_all(content)?;
     file.sync_all()?;
-    fs::rename(new, path)?;
-    sync_dir(parent_dir(path))
+    rename_durably(new, path)
+}
+
+/// Renames a file or directory, and syncs the new name to disk.
+pub fn rename_durably(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)?;
+    sync_dir(parent_dir(to))
 }
 
 /// Rewrites and syncs the write-ahead log of the database `path`. After a failed sync the system may show bytes that

@@ -147,9 +147,7 @@ impl Place {
         let failed = |path: &Path, error: std::io::Error| format!("{}: {error}", path.display());
         drop(fs::remove_dir_all(&partial));
         offline::checked_backup(of, &partial).map_err(|error| error.to_string())?;
-        fs::rename(&partial, &path)
-            .and_then(|()| disk::sync_dir(&self.dir))
-            .map_err(|error| failed(&path, error))?;
+        disk::rename_durably(&partial, &path).map_err(|error| failed(&path, error))?;
         for old in self.list().0.into_iter().filter(|at| *at <= now).rev().skip(keep) {
             fs::remove_dir_all(self.path(old)).map_err(|error| failed(&self.path(old), error))?;
         }

@@ -102,9 +102,7 @@ fn write_backup(backup: &Backup, partial: &Path, directory: &Path) -> Result<(),
         std::fs::remove_dir_all(partial).map_err(|error| format!("{}: {error}", partial.display()))?;
     }
     backup(partial)?;
-    std::fs::rename(partial, directory)
-        .and_then(|()| disk::sync_dir(disk::parent_dir(directory)))
-        .map_err(|error| format!("{}: {error}", directory.display()))
+    disk::rename_durably(partial, directory).map_err(|error| format!("{}: {error}", directory.display()))
 }
 
 /// Why this server may not start working on a shared store.
