@@ -239,6 +239,11 @@ impl Status {
         formats.fold(self.process.newest_format.max(1), u16::max)
     }
 
+    /// Whether the data is in an older format than some running server supports.
+    pub fn is_upgrade_pending(&self) -> bool {
+        self.format.max(1) < self.target_format()
+    }
+
     /// Why `pd store upgrade` would fail.
     pub fn upgrade_blocker(&self) -> Option<String> {
         upgrade_blocker(self.target_format(), &self.processes, self.time())

@@ -80,10 +80,12 @@ struct Source {
 /// Rules that compare formats multiply the cases to test. New features are gated by `Operation::min_format` instead.
 #[test]
 fn few_places_depend_on_the_storage_format() {
-    let check = Regex::new(
-        r"\.(newest_)?format(\(\)|\))? [<>]|[<>]=? (\w+\.)+format\b|[<>]=? (format::)?(NEWEST|PREVIOUS)\b|is_legacy\(|\.needs_migration\(|QueueRules::of\(|format::check\(",
-    )
-    .unwrap();
+    let patterns = [
+        r"[.*](newest_)?format(\(\)|\)|\.max\(1\))? [<>]",
+        r" [<>]=? ((\w+\.)+format|(format::)?(NEWEST|PREVIOUS))\b",
+        r"is_legacy\(|\.needs_migration\(|\.is_upgrade_pending\(|QueueRules::of\(|format::check\(",
+    ];
+    let check = Regex::new(&patterns.join("|")).unwrap();
     let mut places = Vec::new();
     for source in sources("src") {
         for line in source.text.lines().filter(|line| check.is_match(line)) {

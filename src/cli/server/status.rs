@@ -142,7 +142,7 @@ fn format_line(status: &Status) -> String {
 /// The next step of an unfinished upgrade.
 pub(super) fn upgrade_advice(status: &Status) -> Option<String> {
     let target = status.target_format();
-    let is_pending = status.format.max(1) < target;
+    let is_pending = status.is_upgrade_pending();
     status
         .upgrade_blocker()
         .or_else(|| is_pending.then(|| format!("run `pd store upgrade` to enable format {target}")))

@@ -34,7 +34,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let format = status.format.max(1);
     let newest = status.target_format();
     let now = session.now();
-    if format >= newest {
+    if !status.is_upgrade_pending() {
         let version = Format { version: format };
         session.out.object(
             "format",
