@@ -336,8 +336,10 @@ impl Server {
         let state = Arc::clone(&self.incidents.state.borrow());
         startup_secrets::revoke_tokens(&self.data_dir, &self.commands, &state).await;
         local_monitor_host::ensure_service(&self.commands, &state, ids, &self.world.clock).await;
-        let (data_dir, commands) = (Arc::clone(&self.data_dir), self.commands.clone());
-        let (incidents, ids) = (incidents.clone(), Arc::clone(&self.world.ids));
+        let data_dir = Arc::clone(&self.data_dir);
+        let commands = self.commands.clone();
+        let incidents = incidents.clone();
+        let ids = Arc::clone(&self.world.ids);
         // The backup can take long; events are accepted and pages are sent meanwhile.
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
             upgrade.finish().await;

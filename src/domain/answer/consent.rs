@@ -1,6 +1,6 @@
-//! Whoever texts STOP makes the provider refuse all further texts to that telephone.
+//! SMS opt-outs: after a user replies STOP, the provider rejects further messages to that phone number.
 //!
-//! Pages are tried there all the same: the provider refuses them at once, and `pd` may have missed a START.
+//! Pages are still attempted, because the provider rejects them immediately and `pd` may have missed a START.
 
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};

@@ -51,7 +51,8 @@ pub(super) fn check_format(found: &mut StoreChecks, path: &Path) {
     });
     match read.map(format::of) {
         Ok(used) if used < format::NEWEST => {
-            let result = format!("format {used}; `pd store upgrade` switches to {}", format::NEWEST);
+            let result =
+                format!("format {used}; the server upgrades it to format {} when it starts", format::NEWEST);
             found.add("format", CheckStatus::Ok, result, json!({ "format": used }));
         }
         Ok(used) => found.add("format", CheckStatus::Ok, format!("format {used}"), json!({ "format": used })),
