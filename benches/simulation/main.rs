@@ -60,7 +60,7 @@ fn main() -> ExitCode {
             println!("this build has no deliberate bugs: add `--features mutants`");
             return ExitCode::FAILURE;
         }
-        let all = [Mode::Safety, Mode::Liveness, Mode::Overload, Mode::Answers, Mode::Senders];
+        let all = [Mode::Safety, Mode::Liveness, Mode::Overload, Mode::Answers, Mode::Senders, Mode::Upgrade];
         let modes = if arguments.text("--mode").is_some() { modes } else { &all };
         return mutants::search(from, seeds, modes, arguments.text("--only"));
     }

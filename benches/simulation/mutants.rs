@@ -5,9 +5,12 @@ use std::sync::Mutex;
 use std::thread;
 
 use pd_base::mutants::{self, Mutant};
-use pd_kit::simulation::{Mode, run};
+use pd_kit::simulation::{Mode, Report, run};
 
-/// Tries seeds from `from` on for each bug, until one finds it or `seeds` were tried.
+/// How many seeds are compared for each bug. The test tier should use the one with the shortest run.
+const CANDIDATES: usize = 8;
+
+/// For each bug, tries up to `seeds` seeds starting at `from`, and prints the one that finds it in the fewest steps.
 pub(super) fn search(from: u64, seeds: u64, modes: &[Mode], only: Option<&str>) -> ExitCode {
     let wanted = |mutant: &&Mutant| only.is_none_or(|only| format!("{mutant:?}") == only);
     let left: Mutex<Vec<_>> = Mutex::new(Mutant::ALL.iter().rev().filter(wanted).copied().collect());
@@ -18,9 +21,11 @@ pub(super) fn search(from: u64, seeds: u64, modes: &[Mode], only: Option<&str>) 
         let found = find(from, seeds, modes);
         mutants::set(None);
         match found {
-            Some((seed, mode, what)) => {
-                let tried = seed - from + 1;
-                println!("{mutant:?}: seed {seed} in {mode:?} mode, after {tried}: {what}");
+            Some((seed, mode, report)) => {
+                println!(
+                    "{mutant:?}: seed {seed} in {mode:?} mode, {} steps: {}",
+                    report.tally.steps, report.failures[0]
+                );
             }
             None => {
                 println!("{mutant:?}: not found by {seeds} seeds ({})", mutant.says());
@@ -36,10 +41,11 @@ pub(super) fn search(from: u64, seeds: u64, modes: &[Mode], only: Option<&str>) 
     if missed.into_inner().unwrap() == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn find(from: u64, seeds: u64, modes: &[Mode]) -> Option<(u64, Mode, String)> {
+fn find(from: u64, seeds: u64, modes: &[Mode]) -> Option<(u64, Mode, Report)> {
     let tries = (from..from + seeds).flat_map(|seed| modes.iter().map(move |mode| (seed, *mode)));
-    tries.into_iter().find_map(|(seed, mode)| {
-        let mut report = run(seed, mode, false);
-        (!report.failures.is_empty()).then(|| (seed, mode, report.failures.remove(0)))
-    })
+    tries
+        .map(|(seed, mode)| (seed, mode, run(seed, mode, false)))
+        .filter(|(.., report)| !report.failures.is_empty())
+        .take(CANDIDATES)
+        .min_by_key(|(.., report)| report.tally.steps)
 }
