@@ -2,51 +2,49 @@
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests; the output names seeds")]
 
-use pd_kit::simulation::{Mode, examine, run};
+use pd_kit::simulation::{Mode, Report, examine, run};
 
-fn assert_clean(mode: Mode) {
-    let seed = pd_kit::rig::rng::seed("simulation");
-    println!("seed {seed}, {mode:?} mode");
-    let report = examine(seed, mode);
-    let found = report.failures.join("\n");
-    assert!(report.failures.is_empty(), "{}\nseed {seed}, {mode:?} mode:\n{found}", report.trace);
+fn seed() -> u64 {
+    pd_kit::rig::rng::seed("simulation")
 }
 
-#[test]
-fn the_same_seed_gives_the_same_trace() {
-    let [once, twice] = [true, true].map(|traced| run(7, Mode::Answers, traced));
-    assert_eq!(once.trace, twice.trace);
-    let [untraced, other] = [7, 8].map(|seed| run(seed, Mode::Overload, false).hash);
-    assert_eq!(untraced, run(7, Mode::Overload, true).hash);
-    assert_ne!(untraced, other);
+fn clean_run(seed: u64, mode: Mode, with_trace: bool) -> Report {
+    println!("seed {seed}, {mode:?} mode");
+    let report = if with_trace { run(seed, mode, true) } else { examine(seed, mode) };
+    let found = report.failures.join("\n");
+    assert!(report.failures.is_empty(), "{}\nseed {seed}, {mode:?} mode:\n{found}", report.trace);
+    report
 }
 
 #[test]
 fn safety_mode_is_clean() {
-    assert_clean(Mode::Safety);
+    clean_run(seed(), Mode::Safety, false);
 }
 
 #[test]
 fn liveness_mode_is_clean() {
-    assert_clean(Mode::Liveness);
+    clean_run(seed(), Mode::Liveness, false);
 }
 
 #[test]
-fn overload_mode_is_clean() {
-    assert_clean(Mode::Overload);
+fn overload_mode_is_clean_and_the_same_with_a_trace() {
+    assert_eq!(clean_run(seed(), Mode::Overload, false).hash, clean_run(seed(), Mode::Overload, true).hash);
 }
 
 #[test]
-fn answers_mode_is_clean() {
-    assert_clean(Mode::Answers);
+fn answers_mode_is_clean_and_repeatable() {
+    assert_eq!(clean_run(seed(), Mode::Answers, true).trace, clean_run(seed(), Mode::Answers, true).trace);
 }
 
 #[test]
 fn senders_mode_is_clean() {
-    assert_clean(Mode::Senders);
+    clean_run(seed(), Mode::Senders, false);
 }
 
 #[test]
-fn upgrade_mode_is_clean() {
-    assert_clean(Mode::Upgrade);
+fn upgrade_mode_is_clean_and_depends_on_the_seed() {
+    assert_ne!(
+        clean_run(seed(), Mode::Upgrade, false).hash,
+        clean_run(seed() + 1, Mode::Upgrade, false).hash
+    );
 }

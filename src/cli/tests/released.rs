@@ -8,7 +8,7 @@
 
 use std::collections::BTreeSet;
 
-use clap::{Arg, ArgAction, Command, CommandFactory as _, Parser as _};
+use clap::{Arg, ArgAction, Command, CommandFactory as _, FromArgMatches as _};
 use strum::IntoEnumIterator as _;
 
 use super::super::Cli;
@@ -114,8 +114,11 @@ fn check(released: &str, today: &BTreeSet<String>, needs: &BTreeSet<String>) {
     let added: Vec<_> = needs.iter().filter(is_new).collect();
     assert!(added.is_empty(), "command lines that were complete now lack something: {added:#?}");
 
+    // Building the parser takes much longer than parsing.
+    let mut parser = Cli::command();
     for example in examples {
-        let parsed = Cli::try_parse_from(shell_words(&example[2..]));
+        let matches = parser.try_get_matches_from_mut(shell_words(&example[2..]));
+        let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
         assert!(parsed.is_ok(), "{example}: {}", parsed.unwrap_err());
     }
 }

@@ -156,7 +156,8 @@ proptest! {
         for step in steps {
             take(&mut world, step);
             holds(&world);
-            draw(&world.model);
+            render(&world.model);
         }
+draw(&world.model);
     }
 }

@@ -108,7 +108,7 @@ fn stages_that_stand_still_and_a_drill_that_a_crash_cuts_short() {
         assert!(log.contains(said), "{said}: {log}");
     }
 
-    let id = start_drill(&rig, &json!({"kind": "clock", "seconds": 600, "by_ms": 50_000}));
+    let id = start_drill(&rig, &json!({"kind": "clock", "seconds": 120, "by_ms": 50_000}));
     wait_for_phase(&rig, &id, "during");
     rig.kill9();
     rig.up();
@@ -120,7 +120,7 @@ fn stages_that_stand_still_and_a_drill_that_a_crash_cuts_short() {
         !open.iter().any(|incident| incident["service"]["summary"] == "pd drill")
     });
     // Another drill can start now, and be stopped by hand.
-    let id = start_drill(&rig, &json!({"kind": "duplicate-input", "seconds": 600}));
+    let id = start_drill(&rig, &json!({"kind": "duplicate-input", "seconds": 120}));
     wait_for_phase(&rig, &id, "during");
     rig.ok(&["drill", "stop"]);
     wait_for_phase(&rig, &id, "ended");

@@ -50,7 +50,6 @@ impl LatestState for SlowStages {
     }
 }
 
-/// Results of two minutes.
 #[derive(Debug)]
 struct QueueResult {
     accepted: usize,
@@ -62,7 +61,7 @@ struct QueueResult {
     retry_after: u64,
 }
 
-async fn load_for_two_minutes() -> QueueResult {
+async fn load_for(duration: Duration) -> QueueResult {
     let slow = |op: &Op| if op.kind == OpKind::Append { Fault::Stall(APPEND) } else { Fault::None };
     let world = Fixture::new(1, slow);
     let clock = Arc::clone(&world.clock);
@@ -74,7 +73,7 @@ async fn load_for_two_minutes() -> QueueResult {
         .with_stages(Arc::clone(&stages) as Arc<dyn LatestState>, &limits);
     let (writer, task) = Writer::events(parts, door.into(), admission.clone());
     let task = tokio::spawn(task);
-    let until = clock.monotonic() + Duration::from_secs(120);
+    let until = clock.monotonic() + duration;
     let senders: Vec<_> = (0..SENDERS)
         .map(|n| {
             let (writer, admission, clock) = (writer.clone(), admission.clone(), Arc::clone(&clock));
@@ -109,7 +108,7 @@ async fn load_for_two_minutes() -> QueueResult {
 
 #[tokio::test(start_paused = true)]
 async fn what_is_accepted_waits_no_longer_than_it_may() {
-    let seen = load_for_two_minutes().await;
+    let seen = load_for(Duration::from_secs(120)).await;
     assert!(seen.queue_time < Duration::from_secs(23) && seen.refused > 0, "{seen:?}");
     // Entries hold forty events each, and this many are processed in that time.
     assert!(seen.accepted > 40 * 4_000 * 9 / 10, "{seen:?}");
@@ -117,7 +116,7 @@ async fn what_is_accepted_waits_no_longer_than_it_may() {
     assert!((4..=20).contains(&seen.retry_after), "{seen:?}");
 
     mutants::set(Some(Mutant::BacklogWithoutBound));
-    let without = load_for_two_minutes().await;
+    let without = load_for(Duration::from_secs(40)).await;
     mutants::set(None);
     assert!(without.queue_time > Duration::from_secs(60) && without.refused == 0, "{without:?}");
 }
