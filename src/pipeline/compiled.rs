@@ -1,14 +1,15 @@
 //! The loop, the loading and the jobs of the two stages, as functions that are not generic.
 //!
-//! Generic code is compiled in the crate that uses it. Through these functions the program has it once, and built for
-//! speed whatever the caller is built for.
+//! Generic and `async` functions are compiled in the crate that calls them. With these wrappers the binary has one copy
+//! of each, optimized for speed.
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use pd_domain::incidents::fact::Fact;
+use pd_domain::incidents::state::State;
 use pd_store::journal::{JournalName, JournalStore};
 
-use crate::incidents::Incidents;
+use crate::incidents::{self, Incidents};
 use crate::notify::stage::Notify;
 use crate::pacer::Job;
 use crate::purge;
@@ -45,6 +46,12 @@ impl CompiledStage for Notify {
     fn run(stage_loop: Loop<Self>) -> BoxFuture<'static, Result<(), Error>> {
         Box::pin(stage_loop.run())
     }
+}
+
+/// [`incidents::load_keys`].
+#[inline(never)]
+pub fn load_keys(store: &dyn JournalStore) -> BoxFuture<'_, Option<State>> {
+    Box::pin(incidents::load_keys(store))
 }
 
 /// [`purge::jobs`].

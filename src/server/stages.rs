@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_channels::Transports;
-use pd_pipeline::compiled::CompiledStage;
+use pd_pipeline::compiled::{CompiledStage, load_keys};
 use pd_pipeline::door::RawEvents;
-use pd_pipeline::incidents::{Incidents, load_keys};
+use pd_pipeline::incidents::Incidents;
 use pd_pipeline::notify::compose::Links;
 use pd_pipeline::notify::events::{EventLoader, EventSource};
 use pd_pipeline::notify::recent_events::RecentEvents;

@@ -66,8 +66,7 @@ impl CommandIntake {
         let now = self.deps.clock.now();
         let id = self.deps.ids.uuid(now);
         let command = Command { id, actor, accepted_at: now, idempotency_key, operation: ask };
-        let mut record = serde_json::to_vec(&command).expect("commands have string keys");
-        record.push(b'\n');
+        let record = encode(&command);
         let permit = self.admission.enter(None, record.len()).ok_or(IngestError::Overloaded)?;
         self.writer.write(None, record, WRITE_TIMEOUT).await?;
         drop(permit);
@@ -113,4 +112,12 @@ impl CommandIntake {
 async fn wait_for_result(state: &mut watch::Receiver<Arc<State>>, id: Uuid) -> Option<CommandResult> {
     let state = state.wait_for(|state| state.command_results.contains_key(&id)).await.ok()?;
     state.command_results.get(&id).cloned()
+}
+
+/// Not inlined, or each crate that submits commands would compile the serializer again.
+#[inline(never)]
+fn encode(command: &Command) -> Vec<u8> {
+    let mut record = serde_json::to_vec(command).expect("commands have string keys");
+    record.push(b'\n');
+    record
 }
