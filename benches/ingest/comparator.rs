@@ -15,8 +15,8 @@ use axum::routing::post;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Limited};
 use pd_base::clock::SystemClock;
+use pd_listener::{Listener, Socket};
 use pd_pipeline::door::EVENT_BYTES_MAX;
-use pd_server::listen::{self, Listener};
 use rusqlite::Connection;
 use tokio::sync::{mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -80,14 +80,14 @@ impl Drop for Comparator {
 pub(crate) fn run(file: Option<PathBuf>) {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     runtime.block_on(async {
-        let listener = listen::bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
+        let listener = pd_listener::bind("127.0.0.1:0".parse().unwrap()).await.unwrap();
         println!("{}", listener.local_addr().unwrap());
         let router = match file {
             None => Router::new().route("/v2/enqueue", post(nothing)),
             Some(file) => Router::new().route("/v2/enqueue", post(row)).with_state(rows(&file)),
         };
         Listener {
-            sockets: vec![listen::Socket { listener, tls: None }],
+            sockets: vec![Socket { listener, tls: None }],
             has_successor: false,
             trusted_proxies: Vec::new(),
             router,

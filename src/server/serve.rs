@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use pd_base::clock::{Offset, SharedClock, SystemClock, within};
 use pd_base::ids::{SharedIds, SystemIds};
+use pd_listener::Listener;
 use pd_pipeline::drill::records::Records;
 use pd_pipeline::drill::run::Drills;
 use pd_pipeline::incidents::Incidents;
@@ -31,7 +32,6 @@ use url::Url;
 use self::pipeline::Pipeline;
 use self::reload::Reloader;
 use super::config::Config;
-use super::listen::Listener;
 use super::signals::{SignalAction, Signals};
 use super::stages::{self, StageDeps, Stages};
 use super::startup::{self, Startup};

@@ -445,16 +445,16 @@ const ROWS: &[(&str, &[Row])] = &[
     (
         "Requests",
         &[
-            ("the head of a request", "server/listen/mod", "HEAD_BYTES", "refused with 431"),
+            ("the head of a request", "listener/lib", "HEAD_BYTES", "refused with 431"),
             (
                 "time between two requests on a connection",
-                "server/listen/connections",
+                "listener/connections",
                 "IDLE_MAX",
                 "the connection is closed",
             ),
             (
                 "time in which a client reads nothing of a response",
-                "server/listen/connections",
+                "listener/connections",
                 "SEND_TIMEOUT",
                 "the connection is closed",
             ),
@@ -475,7 +475,7 @@ const ROWS: &[(&str, &[Row])] = &[
             ),
             (
                 "minimum speed of a body in bytes per second",
-                "server/listen/http_bodies",
+                "listener/http_bodies",
                 "BYTES_PER_SECOND_MIN",
                 "refused with 408",
             ),

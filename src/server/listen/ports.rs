@@ -4,11 +4,11 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use pd_base::clock::Clock;
+use pd_listener::Socket;
 use pd_pipeline::self_monitor::outlook::Outlook;
 use tokio::sync::watch;
 use url::Url;
 
-use super::Socket;
 use super::acme::Renewal;
 use super::mail_listener::MailListener;
 use super::tls::{self, FileCertificates};

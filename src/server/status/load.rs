@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::clock::SharedClock;
+use pd_listener::ConnectionCounts;
 use pd_pipeline::ingest::Admission;
 use pd_pipeline::overload::Pressure;
 use pd_pipeline::overload::pace::Foreground;
@@ -11,7 +12,6 @@ use pd_wire::status;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::listen::ConnectionCounts;
 use crate::stores::append_timings::AppendTimings;
 
 /// Interval of the loop that measures its own delay.

@@ -13,7 +13,7 @@ use pd_base::clock::Clock;
 use sd_notify::NotifyState;
 use tokio::net::TcpListener;
 
-use crate::{Error, listen};
+use crate::Error;
 
 const STORED: &str = "stored-";
 /// systemd closes a socket that is no longer wanted a moment after it was told to.
@@ -91,13 +91,13 @@ impl Sockets {
         if !passed.is_empty() {
             return Ok(passed);
         }
-        let mut bound = listen::bind(address).await;
+        let mut bound = pd_listener::bind(address).await;
         for _ in 0..if self.has_released { BIND_ATTEMPTS } else { 0 } {
             if !bound.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse) {
                 break;
             }
             clock.sleep(BIND_PAUSE).await;
-            bound = listen::bind(address).await;
+            bound = pd_listener::bind(address).await;
         }
         let (listener, name) = (bound?, stored_name(address));
         let store = [NotifyState::FdStore, NotifyState::FdName(&name)];

@@ -1,0 +1,384 @@
+//! Accepts connections and serves HTTP on them. When all are in use, a new one replaces the oldest idle one, or is
+//! refused; clients that send nothing are disconnected after a timeout.
+//!
+//! It knows no routes and no configuration. It is a separate crate so that only this part of the server, which every
+//! request passes through, is optimized for speed.
+
+mod client_address;
+mod connections;
+mod http_bodies;
+
+use std::convert::Infallible;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{ConnectInfo, Request};
+use axum::response::{IntoResponse as _, Response};
+use futures_util::future::{BoxFuture, join_all};
+use http::{HeaderValue, StatusCode, Version, header};
+use http_body_util::{BodyExt as _, Limited};
+use hyper::body::Incoming;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::server::conn::auto;
+use pd_base::clock::{SharedClock, within};
+use pd_base::config::Cidr;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Semaphore, watch};
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tower::ServiceExt as _;
+
+use crate::connections::{AdmissionResult, CloseSignal, ConnectionTable, SharedTable};
+use crate::http_bodies::{
+    ConnectionHandle, MonitoredStream, RequestBody, ResponseBody, RunningRequest, UnreadBody, lock,
+};
+
+/// The largest head of a request.
+const HEAD_BYTES: usize = 16 << 10;
+/// Buffer of a connection; an idle one takes about as much memory.
+const BUFFER_BYTES: usize = 16 << 10;
+/// Streams that one HTTP/2 connection may have open.
+const STREAMS: u32 = 256;
+/// Interval of the pings that show whether the client of an HTTP/2 connection is still there.
+const PING_EVERY: Duration = Duration::from_secs(75);
+/// How long running responses may take after the shutdown.
+const DRAIN: Duration = Duration::from_secs(20);
+/// Before a restart, connections stay open so long: a request that is on its way would be lost with its connection.
+const HAND_OVER: Duration = Duration::from_millis(500);
+/// Pause after the system has refused a connection, such as for want of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Pause while evicted connections are still being closed.
+const CROWDED_PAUSE: Duration = Duration::from_millis(2);
+/// Interval between checks for connections that have timed out.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// How long the status mentions that clients were refused.
+const HINT_SECONDS: u64 = 300;
+/// So many clients at a time are told that all connections are busy; the connections of others are just closed.
+const REFUSALS: usize = 32;
+/// Timeout of such a refusal, with the client's request.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
+/// Bytes that are read of a refused request: some clients look for a response only when they have sent everything.
+const REFUSED_BYTES: usize = 1 << 20;
+/// The refusal, in the formats of both APIs.
+const REFUSAL: &str = r#"{"status":"retry later","message":"too many connections are busy; please retry later","errors":["all connections that this server takes are busy"],"error":{"message":"Service Unavailable","code":2000,"errors":["all connections that this server takes are busy; please retry later"]}}"#;
+
+pub struct Socket {
+    pub listener: TcpListener,
+    /// The newest certificate; `None`: plain HTTP.
+    pub tls: Option<watch::Receiver<Arc<rustls::ServerConfig>>>,
+}
+
+pub struct Listener {
+    pub sockets: Vec<Socket>,
+    /// Whether new connections wait for the next process once this one accepts no more.
+    pub has_successor: bool,
+    /// Reverse proxies that may say who their client is.
+    pub trusted_proxies: Vec<Cidr>,
+    pub router: Router,
+    /// At most this many connections are open at a time.
+    pub connections: usize,
+    /// How long a client may take to send a request, and may be silent in a body.
+    pub client_timeout: Duration,
+    pub counts: Arc<ConnectionCounts>,
+    pub clock: SharedClock,
+    pub shutdown: CancellationToken,
+}
+
+/// Numbers of clients, for the status and the metrics.
+#[derive(Debug, Default)]
+pub struct ConnectionCounts {
+    open: AtomicU64,
+    max: AtomicU64,
+    refused: AtomicU64,
+    /// Monotonic seconds.
+    refused_at: AtomicU64,
+}
+
+impl ConnectionCounts {
+    /// Open connections, their maximum, and refused connections.
+    pub fn counts(&self) -> [u64; 3] {
+        [&self.open, &self.max, &self.refused].map(|count| count.load(Relaxed))
+    }
+
+    /// A hint if clients were refused recently.
+    pub fn hint(&self, now: Duration) -> Option<String> {
+        let [_, most, refused] = self.counts();
+        let lately =
+            refused > 0 && now.as_secs().saturating_sub(self.refused_at.load(Relaxed)) < HINT_SECONDS;
+        lately.then(|| {
+            format!(
+                "all {most} connections were busy, and clients were refused ({refused} so far): check who they are, or raise \
+                 [limits] connections"
+            )
+        })
+    }
+
+    fn count_refused(&self, now: Duration) {
+        self.refused_at.store(now.as_secs(), Relaxed);
+        self.refused.fetch_add(1, Relaxed);
+    }
+}
+
+/// What all connections share.
+struct Site {
+    trusted_proxies: Vec<Cidr>,
+    router: Router,
+    shutdown: CancellationToken,
+}
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+type Http = auto::Builder<TokioExecutor>;
+
+impl Listener {
+    /// Serves until the shutdown, then gives running requests some seconds to finish.
+    ///
+    /// The future is boxed because an `async fn` would be compiled in the caller's crate.
+    #[inline(never)]
+    pub fn run(self) -> BoxFuture<'static, ()> {
+        Box::pin(self.run_until_shutdown())
+    }
+
+    async fn run_until_shutdown(self) {
+        let table: SharedTable =
+            Arc::new(Mutex::new(ConnectionTable::new(self.connections, self.client_timeout)));
+        let (http, tasks) = (Arc::new(http()), TaskTracker::new());
+        self.counts.max.store(self.connections as u64, Relaxed);
+        let refusals = Arc::new(Semaphore::new(REFUSALS));
+        let looking = async {
+            loop {
+                self.clock.sleep(LOOK_EVERY).await;
+                let open = {
+                    let mut table = lock(&table);
+                    table.close_expired(self.clock.monotonic());
+                    table.len()
+                };
+                self.counts.open.store(open as u64, Relaxed);
+            }
+        };
+        let site = Arc::new(Site {
+            trusted_proxies: self.trusted_proxies.clone(),
+            router: self.router.clone(),
+            shutdown: self.shutdown.clone(),
+        });
+        let accepting = async |socket: &Socket| {
+            loop {
+                let Some((stream, local)) = self.accept(&socket.listener, &table).await else { continue };
+                let tls = socket.tls.as_ref().map(|config| TlsAcceptor::from(Arc::clone(&config.borrow())));
+                let entered = loop {
+                    let entered = lock(&table).admit(local, self.clock.monotonic());
+                    let AdmissionResult::RetryAfter(rest) = entered else { break entered };
+                    self.clock.sleep(rest).await;
+                };
+                if let AdmissionResult::Admitted(id, end) = entered {
+                    let (table, clock) = (Arc::clone(&table), Arc::clone(&self.clock));
+                    let (patience, shared) = (self.client_timeout, Arc::new(AtomicBool::new(false)));
+                    let entry =
+                        ConnectionHandle { table, id, clock, silence_max: patience, is_http2: shared };
+                    let serving = serve(Arc::clone(&http), stream, tls, Arc::clone(&site), entry, end);
+                    tasks.spawn(serving);
+                    continue;
+                }
+                self.counts.count_refused(self.clock.monotonic());
+                if let Ok(permit) = Arc::clone(&refusals).try_acquire_owned() {
+                    let (http, clock) = (Arc::clone(&http), Arc::clone(&self.clock));
+                    tasks.spawn(async move {
+                        within(&*clock, REFUSAL_TIMEOUT, refuse(&http, stream, tls)).await;
+                        drop(permit);
+                    });
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = self.shutdown.cancelled() => {}
+            () = looking => {}
+            _ = join_all(self.sockets.iter().map(accepting)) => {}
+        }
+        drop(self.sockets);
+        if self.has_successor {
+            self.clock.sleep(HAND_OVER).await;
+        }
+        lock(&table).close_all(self.clock.monotonic());
+        tasks.close();
+        if within(&*self.clock, DRAIN, tasks.wait()).await.is_none() {
+            tracing::warn!("some connections did not end in time, and are closed");
+            lock(&table).abort_all();
+        }
+    }
+
+    /// The next connection, and whether it comes from this machine.
+    async fn accept(&self, listener: &TcpListener, table: &SharedTable) -> Option<(TcpStream, bool)> {
+        while lock(table).is_crowded() {
+            self.clock.sleep(CROWDED_PAUSE).await;
+        }
+        match listener.accept().await {
+            Ok((stream, peer)) => {
+                // Responses are small and written at once: waiting for more data would only delay them.
+                let _ = stream.set_nodelay(true);
+                Some((stream, peer.ip().to_canonical().is_loopback()))
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot accept a connection");
+                lock(table).evict_idle(self.clock.monotonic());
+                self.clock.sleep(ACCEPT_PAUSE).await;
+                None
+            }
+        }
+    }
+}
+
+fn http() -> Http {
+    let mut http = auto::Builder::new(TokioExecutor::new());
+    http.http1()
+        // A client that closes its side after a request still waits for the response.
+        .half_close(true)
+        .max_buf_size(BUFFER_BYTES.max(HEAD_BYTES))
+        .header_read_timeout(None)
+        .keep_alive(true);
+    http.http2()
+        .timer(TokioTimer::new())
+        .keep_alive_interval(PING_EVERY)
+        .max_concurrent_streams(STREAMS)
+        .max_header_list_size(16 << 10);
+    http
+}
+
+/// Serves a connection until it ends or is closed.
+async fn serve(
+    http: Arc<Http>,
+    stream: TcpStream,
+    tls: Option<TlsAcceptor>,
+    site: Arc<Site>,
+    entry: ConnectionHandle,
+    end: CloseSignal,
+) {
+    let _place = TableEntry(entry.clone());
+    let peer = stream.peer_addr().ok();
+    let serving = async {
+        let Some(tls) = tls else { return serve_http(&http, stream, peer, &site, &entry, &end).await };
+        let stream = tokio::select! {
+            biased;
+            stream = tls.accept(stream) => stream?,
+            () = end.graceful.cancelled() => return Err("the TLS handshake took too long".into()),
+        };
+        serve_http(&http, stream, peer, &site, &entry, &end).await
+    };
+    let served = tokio::select! {
+        biased;
+        served = serving => served,
+        () = end.immediate.cancelled() => Err("it did not end in time".into()),
+    };
+    if let Err(error) = served {
+        tracing::debug!(%error, "a connection ended");
+    }
+}
+
+/// Removes a connection from the table when this is dropped.
+struct TableEntry(ConnectionHandle);
+
+impl Drop for TableEntry {
+    fn drop(&mut self) {
+        self.0.with(|table, id, _| table.remove(id));
+    }
+}
+
+async fn serve_http<I>(
+    http: &Http,
+    stream: I,
+    peer: Option<SocketAddr>,
+    site: &Arc<Site>,
+    entry: &ConnectionHandle,
+    end: &CloseSignal,
+) -> Result<(), Failure>
+where
+    I: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+{
+    let service = service_fn(|request: Request<Incoming>| {
+        entry.is_http2.store(request.version() == Version::HTTP_2, Relaxed);
+        let under_way = RunningRequest::begin(entry.clone());
+        // A client that waits for `100 Continue` sends nothing more when it is refused, and HTTP/2 can end a single
+        // request.
+        let says_all =
+            request.version() == Version::HTTP_11 && !request.headers().contains_key(header::EXPECT);
+        let mut request = request.map(|body| RequestBody::new(body, entry));
+        if let Some(peer) = peer {
+            let client = client_address::client_address(peer, request.headers(), &site.trusted_proxies);
+            request.extensions_mut().insert(ConnectInfo(client));
+        }
+        let unread = if says_all { request.body().unread() } else { UnreadBody::default() };
+        let (is_http1, site) = (request.version() != Version::HTTP_2, Arc::clone(site));
+        let answering = site.router.clone().oneshot(request.map(Body::new));
+        async move {
+            let mut response = answering.await?;
+            if is_http1 && site.shutdown.is_cancelled() {
+                response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+            }
+            Ok::<_, Infallible>(ResponseBody::to(under_way, response, &unread))
+        }
+    });
+    let stream = TokioIo::new(MonitoredStream::new(stream, entry.clone()));
+    let mut connection = pin!(http.serve_connection(stream, service));
+    tokio::select! {
+        biased;
+        () = end.graceful.cancelled() => connection.as_mut().graceful_shutdown(),
+        served = connection.as_mut() => return served,
+    }
+    connection.await
+}
+
+/// Tells a client that all connections are busy.
+async fn refuse(http: &Http, stream: TcpStream, tls: Option<TlsAcceptor>) -> Result<(), Failure> {
+    match tls {
+        Some(tls) => refuse_on(http, tls.accept(stream).await?).await,
+        None => refuse_on(http, stream).await,
+    }
+}
+
+async fn refuse_on<I: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+    http: &Http,
+    stream: I,
+) -> Result<(), Failure> {
+    let service = service_fn(|request: Request<Incoming>| async move {
+        let _ = Limited::new(request.into_body(), REFUSED_BYTES).collect().await;
+        Ok::<_, Infallible>(refusal())
+    });
+    http.serve_connection(TokioIo::new(stream), service).await
+}
+
+fn refusal() -> Response {
+    let headers = [
+        (header::CONTENT_TYPE, "application/json; charset=utf-8"),
+        (header::RETRY_AFTER, "1"),
+        (header::CONNECTION, "close"),
+    ];
+    (StatusCode::SERVICE_UNAVAILABLE, headers, REFUSAL).into_response()
+}
+
+/// Binds the address. `[::]` means all addresses, also on a machine without IPv6.
+///
+/// # Errors
+/// If it is in use, or not an address of this machine.
+pub async fn bind(mut address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = match address {
+        SocketAddr::V4(_) => tokio::net::TcpSocket::new_v4()?,
+        SocketAddr::V6(v6) => match tokio::net::TcpSocket::new_v6() {
+            Err(_) if v6.ip().is_unspecified() => {
+                address.set_ip(std::net::Ipv4Addr::UNSPECIFIED.into());
+                tokio::net::TcpSocket::new_v4()?
+            }
+            socket => socket?,
+        },
+    };
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(4096)
+}
