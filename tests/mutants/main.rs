@@ -1,11 +1,12 @@
 //! The mutation tier: the simulation must find each deliberate bug in `pd_base::mutants`.
-#![allow(clippy::unwrap_used, reason = "tests")]
+#![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests")]
 
 use std::io::Write as _;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
+use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::mutants::{self, Mutant};
 use pd_kit::simulation::{Mode, run};
 
@@ -72,6 +73,14 @@ const FOUND_BY_UNIT_TESTS: &[Mutant] = &[
     Mutant::WarningIgnored,
 ];
 
+fn is_found(mutant: Mutant, seed: u64, mode: Mode) -> bool {
+    let clock = SystemClock::new();
+    let report = run(seed, mode, false);
+    // Shown with `--nocapture`, to pick the seeds that are worth replacing with faster ones.
+    println!("{mutant:?}, seed {seed}, {mode:?}: {:.1?}, {:?}", clock.monotonic(), report.failures.first());
+    !report.failures.is_empty()
+}
+
 #[test]
 fn deliberate_bugs_are_found() {
     let with_seed: Vec<_> =
@@ -82,7 +91,7 @@ fn deliberate_bugs_are_found() {
     let work = || {
         while let Some((mutant, seed, mode)) = FOUND_BY.get(next.fetch_add(1, Ordering::Relaxed)) {
             mutants::set(Some(*mutant));
-            let finds = |(seed, mode): &(u64, Mode)| !run(*seed, *mode, false).failures.is_empty();
+            let finds = |(seed, mode): &(u64, Mode)| is_found(*mutant, *seed, *mode);
             if !finds(&(*seed, *mode)) {
                 // A change of the program can change what a seed does: another seed that finds the bug is printed.
                 let modes = if MODES.contains(mode) { &MODES } else { std::slice::from_ref(mode) };
