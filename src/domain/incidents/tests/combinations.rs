@@ -1,6 +1,6 @@
 //! Tests of combinations: holds, groups, merges, windows, schedules and users' actions.
 
-use super::script::{check, check_paging, run};
+use super::script::{check, run};
 use crate::id::IncidentNumber;
 use crate::incidents::snapshot;
 
@@ -304,22 +304,25 @@ fn a_heartbeat_in_a_window() {
 #[test]
 fn a_schedule_that_changes_while_a_level_is_asked() {
     // Pages that were sent stay; from the next level on the new order counts.
-    check_paging(
+    check(
         "schedule ops ann,bob 1h; policy @ops 10m / @ops 10m x1; 0m trigger a; 5m set turns ops cid 1h; 25m",
-        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann
+        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann
+         5m: shift from ann, shift to cid, shift from bob
          10m: #1 level 2 cid (cid by ops), page cid
          20m: #1 level 1 round 1 cid (cid by ops), page cid",
     );
-    check_paging(
+    check(
         "schedule ops ann,bob 1h; policy @ops 10m / @ops 10m; 0m trigger a; 5m set override ops cid 5m 12m; 11m",
-        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann
+        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann
+         5m: shift from ann, shift to cid, handoff to cid
          10m: #1 level 2 cid (cid by override of ops), page cid",
     );
     // After a hold, whoever is on call then is paged.
-    check_paging(
+    check(
         "schedule ops ann,bob 1h; policy @ops 10m / eve 10m; auto-pause 5m; 0m trigger a; \
          1m set override ops cid 1m 12m; 6m",
-        "0m: #1 opened, #1 paused until 5m
+        "0m: #1 opened, #1 paused until 5m, handoff to ann
+         1m: shift from ann, shift to cid, handoff to cid
          5m: #1 released (StillFiring), #1 level 1 cid (cid by override of ops), page cid",
     );
 }
@@ -328,58 +331,73 @@ fn a_schedule_that_changes_while_a_level_is_asked() {
 fn acknowledged_work_follows_a_change_of_who_is_on_call() {
     // An override from now on takes it over; one for later does when it begins; and one for oneself changes nothing.
     let start = "schedule ops ann,bob 1h; policy @ops 30m; hand-over; 0m trigger a; 1m ann ack 1; ";
-    let told = "0m: #1 opened, #1 level 1 ann (ann by ops), page ann\n1m: #1 acknowledged\n";
-    let handed_over =
-        |at: &str, to: &str| format!("{told}{at}: #1 triggered again, #1 level 1 {to}, page {}", &to[..3]);
-    let to_cid = "cid (cid by override of ops)";
-    check_paging(&format!("{start} 5m set override ops cid 5m 20m; 6m"), &handed_over("5m", to_cid));
-    check_paging(&format!("{start} 5m set override ops cid 10m 20m; 11m"), &handed_over("10m", to_cid));
-    check_paging(
-        &format!("{start} 5m set override ops ann 50m 70m; 61m; 71m"),
-        &handed_over("70m", "bob (bob by ops)"),
-    );
-    check_paging(&format!("{start} 5m set turns ops bob,ann 2h; 6m"), &handed_over("5m", "bob (bob by ops)"));
-    check_paging(
-        &format!("{start} 5m set turns ops ann,bob 2h; 90m; 121m"),
-        &handed_over("120m", "bob (bob by ops)"),
-    );
-    check_paging(
-        &format!("{start} 5m set away ann 5m 20m; 6m"),
-        &handed_over("5m", "bob (bob by ops for ann)"),
-    );
-    check_paging(&format!("{start} 5m set policy cid 30m; 6m"), &handed_over("5m", "cid"));
+    let told = "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann\n1m: #1 acknowledged\n";
+    let handed_over = |to: &str| format!("#1 triggered again, #1 level 1 {to}, page {}", &to[..3]);
+    let to_cid = handed_over("cid (cid by override of ops)");
+    let to_bob = handed_over("bob (bob by ops)");
+    let to_stand_in = handed_over("bob (bob by ops for ann)");
+    for (change, expected) in [
+        ("override ops cid 5m 20m; 6m", format!("shift from ann, shift to cid, {to_cid}, handoff to cid")),
+        (
+            "override ops cid 10m 20m; 11m",
+            format!("shift from ann, shift to cid\n10m: {to_cid}, handoff to cid"),
+        ),
+        (
+            "override ops ann 50m 70m; 61m; 71m",
+            format!("shift from bob, shift to ann\n70m: {to_bob}, handoff to bob"),
+        ),
+        (
+            "turns ops bob,ann 2h; 6m",
+            format!("shift to bob, shift from ann, shift from bob, shift to ann, {to_bob}"),
+        ),
+        (
+            "turns ops ann,bob 2h; 90m; 121m",
+            format!(
+                "shift from bob, shift to ann, shift to bob, shift from ann\n120m: {to_bob}, handoff to bob"
+            ),
+        ),
+        ("away ann 5m 20m; 6m", format!("shift to bob, shift from ann, {to_stand_in}, handoff to bob")),
+        ("policy cid 30m; 6m", handed_over("cid")),
+    ] {
+        check(&format!("{start} 5m set {change}"), &format!("{told}5m: {expected}"));
+    }
     // A change of another schedule has no effect; nor has any change if the service does not hand over.
-    check_paging(&format!("schedule web ann 1h; {start} 5m set override web cid 5m 20m; 6m"), told);
-    check_paging(
+    check(&format!("schedule web ann 1h; {start} 5m set override web cid 5m 20m; 6m"), told);
+    check(
         "schedule ops ann,bob 1h; policy @ops 30m; 0m trigger a; 1m ann ack 1; 5m set override ops cid 5m 20m; \
          6m set hand-over; 7m",
-        &handed_over("6m", to_cid),
+        &format!("{told}5m: shift from ann, shift to cid, handoff to cid\n6m: {to_cid}"),
     );
     // Incidents that were assigned by hand are not handed over.
-    check_paging(
+    check(
         &format!("{start} 2m ann assign 1 ann; 3m ann ack 1; 5m set override ops cid 5m 20m; 6m"),
-        &format!("{told}2m: #1 triggered again, #1 assigned to ann, page ann\n3m: #1 acknowledged"),
+        &format!(
+            "{told}2m: #1 triggered again, #1 assigned to ann, page ann
+             3m: #1 acknowledged
+             5m: shift from ann, shift to cid, handoff to cid"
+        ),
     );
 }
 
 #[test]
 fn a_round_robin_with_an_override() {
     // The round robin counts schedules, whoever covers the shift.
-    check_paging(
+    check(
         "schedule ops ann 10h; schedule web bob 10h; override ops cid 1m 3m; policy rr:@ops,@web 30m / eve 30m; \
          0m trigger a; 1m trigger b; 2m trigger c; 3m trigger d; 4m trigger e",
-        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann
-         1m: #2 opened, #2 level 1 bob (bob by web), page bob
+        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to bob, handoff to ann
+         1m: handoff to cid, #2 opened, #2 level 1 bob (bob by web), page bob
          2m: #3 opened, #3 level 1 cid (cid by override of ops), page cid
-         3m: #4 opened, #4 level 1 bob (bob by web), page bob
+         3m: handoff to ann, #4 opened, #4 level 1 bob (bob by web), page bob
          4m: #5 opened, #5 level 1 ann (ann by ops), page ann",
     );
     // Responders keep their incidents while they are on call, even if another target is next.
-    check_paging(
+    check(
         "schedule ops ann 10h; schedule web bob 10h; policy rr:@ops,@web 30m / eve 30m; hand-over; \
          0m trigger a; 1m ann ack 1; 2m set override web cid 2m 20m; 3m set override ops cid 3m 20m; 4m",
-        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann
+        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to bob, handoff to ann
          1m: #1 acknowledged
-         3m: #1 triggered again, #1 level 1 cid (cid by override of web), page cid",
+         2m: shift from bob, shift to cid, handoff to cid
+         3m: shift from ann, shift to cid, #1 triggered again, #1 level 1 cid (cid by override of web), page cid, handoff to cid",
     );
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 
-use super::script::check_paging;
+use super::script::check;
 use super::world::{START, World, layer};
 use crate::command::{
     CommandOutput, CommandResult, EscalationRuleFields, Operation, PolicyChange, Rejection,
@@ -21,41 +21,45 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 
 #[test]
 fn whoever_is_on_call_when_the_level_is_entered_is_paged() {
-    check_paging(
+    check(
         "schedule ops ann,bob 1h; policy @ops 50m / @ops,cid 30m; 0m trigger db; 3h",
-        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann
+        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann
          50m: #1 level 2 ann+cid (ann by ops), page ann, page cid
-         80m: #1 last resort eve, #1 exhausted, page eve",
+         60m: handoff to bob
+         80m: #1 last resort eve, #1 exhausted, page eve
+         120m: handoff to ann
+         180m: handoff to bob",
     );
-    check_paging(
+    check(
         "schedule ops ann,bob 1h; policy @ops 70m / cid 30m x1; 0m trigger db; 110m",
-        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann
+        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann
+         60m: handoff to bob
          70m: #1 level 2 cid, page cid
          100m: #1 level 1 round 1 bob (bob by ops), page bob",
     );
     // A user who is a target several times is paged once, and every schedule is recorded.
-    check_paging(
+    check(
         "schedule ops ann,bob 1h; schedule all ann 1h; policy ann,@ops,@all 30m; 0m trigger db; 1m",
-        "0m: #1 opened, #1 level 1 ann (ann by ops; ann by all), page ann",
+        "0m: #1 opened, #1 level 1 ann (ann by ops; ann by all), page ann, handoff to ann, handoff to ann",
     );
 }
 
 #[test]
 fn an_override_and_an_absence_change_who_is_paged() {
-    check_paging(
+    check(
         "schedule ops ann,bob 10h; override ops cid 10m 20m; policy @ops 30m / bob 30m; 15m trigger db; 16m",
         "15m: #1 opened, #1 level 1 cid (cid by override of ops), page cid",
     );
-    check_paging(
+    check(
         "schedule ops ann,bob 10h; away ann 10m 20m; policy @ops 30m / cid 30m; 15m trigger db; 16m",
         "15m: #1 opened, #1 level 1 bob (bob by ops for ann), page bob",
     );
     // The whole rotation is on time off: the next level is paged, and without one the user still is.
-    check_paging(
+    check(
         "schedule ops ann 10h; away ann 10m 20m; policy @ops 30m / cid 30m; 15m trigger db; 16m",
         "15m: #1 opened, #1 level 1 nobody, #1 level 1: NobodyOnCall, #1 level 2 cid, page cid",
     );
-    check_paging(
+    check(
         "schedule ops ann 10h; away ann 10m 20m; policy @ops 30m; 15m trigger db; 16m",
         "15m: #1 opened, #1 level 1 ann (ann by ops), page ann",
     );
@@ -63,27 +67,27 @@ fn an_override_and_an_absence_change_who_is_paged() {
 
 #[test]
 fn a_level_whose_schedule_has_a_gap_is_left_at_once() {
-    check_paging(
+    check(
         "schedule ops ann 1h; policy nobody 30m / @ops 30m; 0m trigger db; 1m",
-        "0m: #1 opened, #1 level 1 nobody, #1 level 1: NobodyOnCall, #1 level 2 ann (ann by ops), page ann",
+        "0m: #1 opened, #1 level 1 nobody, #1 level 1: NobodyOnCall, #1 level 2 ann (ann by ops), page ann, handoff to ann",
     );
     // Another user of the level is enough.
-    check_paging(
+    check(
         "policy nobody,bob 30m / ann 30m; 0m trigger db; 40m",
         "0m: #1 opened, #1 level 1 bob, page bob
          30m: #1 level 2 ann, page ann",
     );
     // The fallback user was on call and not reached, so it is not tried again.
-    check_paging(
+    check(
         "schedule ops eve 1h; policy @ops 30m; 0m trigger db; 1m page 1 failed; 2m",
-        "0m: #1 opened, #1 level 1 eve (eve by ops), page eve
+        "0m: #1 opened, #1 level 1 eve (eve by ops), page eve, handoff to eve
          1m: #1 level 1: EveryMessageFailed, #1 exhausted",
     );
 }
 
 #[test]
 fn a_round_robin_pages_one_after_the_other() {
-    check_paging(
+    check(
         "policy rr:ann,bob,cid 30m / eve 30m; 0m trigger a; 1m trigger b; 2m trigger c; 3m trigger d; 31m",
         "0m: #1 opened, #1 level 1 ann, page ann
          1m: #2 opened, #2 level 1 bob, page bob
@@ -93,12 +97,12 @@ fn a_round_robin_pages_one_after_the_other() {
          31m: #2 level 2 eve, page eve",
     );
     // Unreachable targets are skipped; if all of them are, that is recorded.
-    check_paging(
+    check(
         "schedule ops bob 1h; silent ann; policy rr:ann,nobody,@ops 30m / eve 30m; 0m trigger a; 1m trigger b; 2m",
-        "0m: #1 opened, #1 level 1 bob (bob by ops), page bob
+        "0m: #1 opened, #1 level 1 bob (bob by ops), page bob, handoff to bob
          1m: #2 opened, #2 level 1 bob (bob by ops), page bob",
     );
-    check_paging(
+    check(
         "silent ann; policy rr:ann,nobody 30m / eve 30m; 0m trigger a; 1m",
         "0m: #1 opened, #1 level 1 ann, #1 level 1: NoContactMethod, #1 level 2 eve, page eve",
     );

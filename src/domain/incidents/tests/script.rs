@@ -35,29 +35,10 @@ use crate::user::Urgency;
 /// Runs a scenario. `expected` has one line per instant with facts; indentation does not matter.
 #[track_caller]
 pub(super) fn check(story: &str, expected: &str) {
-    compare(story, &run(story).1, expected);
-}
-
-/// Like [`check`], but ignores the notices about handoffs and changed shifts that any schedule causes.
-#[track_caller]
-pub(super) fn check_paging(story: &str, expected: &str) {
-    let mut lines = Vec::new();
-    for line in run(story).1.lines() {
-        let (time, effects) = line.split_once(": ").unwrap();
-        let is_notice = |effect: &str| effect.starts_with("handoff to ") || effect.starts_with("shift ");
-        let effects: Vec<_> = effects.split(", ").filter(|effect| !is_notice(effect)).collect();
-        if !effects.is_empty() {
-            lines.push(format!("{time}: {}", effects.join(", ")));
-        }
-    }
-    compare(story, &lines.join("\n"), expected);
-}
-
-#[track_caller]
-fn compare(story: &str, actual: &str, expected: &str) {
+    let (_, actual) = run(story);
     let lines =
         |text: &str| text.lines().map(str::trim).filter(|l| !l.is_empty()).map(str::to_owned).collect();
-    let (actual, expected): (Vec<String>, Vec<String>) = (lines(actual), lines(expected));
+    let (actual, expected): (Vec<String>, Vec<String>) = (lines(&actual), lines(expected));
     assert_eq!(actual, expected, "\nin: {story}\nhappened:\n{}\n", actual.join("\n"));
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 use proptest::prelude::*;
 
-use super::script::{check, check_paging, run, since_start};
+use super::script::{check, run, since_start};
 use super::world::{START, World, layer};
 use crate::command::{CommandOutput, CommandResult, Operation};
 use crate::id::{OverrideId, ScheduleId};
@@ -133,23 +133,23 @@ fn it_is_the_last_own_action_whatever_was_before() {
 
 #[test]
 fn acknowledged_work_is_weighed_anew() {
-    check_paging(
+    check(
         "schedule ops ann 10h; policy @ops 30m / eve 30m; hand-over; 0m trigger db; 1m ann ack 1; \
          2m bob cover ops cid 2m 50m; 3m cid ack 1; 4m bob undo; 5m",
-        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann
+        "0m: #1 opened, #1 level 1 ann (ann by ops), page ann, handoff to ann
          1m: #1 acknowledged
-         2m: #1 triggered again, #1 level 1 cid (cid by override of ops), page cid
+         2m: shift from ann, shift to cid, #1 triggered again, #1 level 1 cid (cid by override of ops), page cid, handoff to cid
          3m: #1 acknowledged
-         4m: #1 triggered again, #1 level 1 ann (ann by ops), page ann",
+         4m: shift to ann, shift from cid, #1 triggered again, #1 level 1 ann (ann by ops), page ann, handoff to ann",
     );
-    check_paging(
+    check(
         "schedule ops ann 10h; policy @ops 30m / eve 30m; hand-over; override ops cid 0m 50m; 0m trigger db; \
          1m cid ack 1; 2m bob uncover ops 1; 3m ann ack 1; 4m bob undo; 5m",
-        "0m: #1 opened, #1 level 1 cid (cid by override of ops), page cid
+        "0m: #1 opened, #1 level 1 cid (cid by override of ops), page cid, handoff to cid
          1m: #1 acknowledged
-         2m: #1 triggered again, #1 level 1 ann (ann by ops), page ann
+         2m: shift to ann, shift from cid, #1 triggered again, #1 level 1 ann (ann by ops), page ann, handoff to ann
          3m: #1 acknowledged
-         4m: #1 triggered again, #1 level 1 cid (cid by override of ops), page cid",
+         4m: shift from ann, shift to cid, #1 triggered again, #1 level 1 cid (cid by override of ops), page cid, handoff to cid",
     );
 }
 
