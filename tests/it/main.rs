@@ -24,4 +24,3 @@ mod stage;
 mod store;
 mod team;
 mod tui;
-mod watch;

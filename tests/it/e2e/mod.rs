@@ -38,4 +38,5 @@ mod severity;
 mod start;
 mod times;
 mod tls;
+mod watch;
 mod webhooks;

@@ -1,5 +1,7 @@
 //! Web Push, from the server's encryption to the button in the notification.
 
+use std::time::Duration;
+
 use pd_kit::doubles::http::Reply;
 use pd_kit::doubles::web_push::Subscription;
 use pd_kit::office::{office, signed_in};
@@ -50,6 +52,8 @@ fn push_outlasts_signing_in_again_and_ends_with_the_session() {
     subscription.service.wait_for(1, LIMIT);
     office.run("pd resolve 1; pd session end --user bob");
     office.rig.wait_until_idle();
+    // Ends the first page's bundling window.
+    office.wait(Duration::from_secs(30));
     let before = subscription.service.requests().len();
     office.trigger("shop", "queue grows");
     office.told("bob", "queue grows");

@@ -125,7 +125,6 @@ fn late_work_withholds_the_heartbeat_calls_for_help_and_leaves_an_incident() {
 #[test]
 fn a_provider_that_does_not_answer_is_an_incident_until_it_does() {
     let mut world = Fixture::prepare(|_| "provider_failures = 3\n".to_owned());
-    world.rig.control_clock();
     world.rig.up();
     world.add_email();
     world.mail.set_behaviour(smtp::Phase::Ehlo, smtp::Behaviour::Hang);
@@ -141,8 +140,6 @@ fn a_provider_that_does_not_answer_is_an_incident_until_it_does() {
         world.own_incidents(key)
     );
     world.mail.accept_all();
-    // Skips the minute for which the failed emails are deferred.
-    world.rig.advance_clock(Duration::from_secs(60));
     world.mail.wait_for(2, TIMEOUT);
     world.rig.wait_until("it is resolved", TIMEOUT, || !opened());
     assert_eq!(world.own_incidents(key).len(), 1, "it flapped: {:?}", world.own_incidents(key));
