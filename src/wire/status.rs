@@ -231,6 +231,13 @@ pub struct Status {
 
 named! { Status: "status", "statuses"; }
 
+impl Process {
+    /// Whether it runs on PostgreSQL or Cassandra, where there can be other servers.
+    pub fn shares_store(&self) -> bool {
+        self.stages.iter().any(|stage| stage.works_on.is_some())
+    }
+}
+
 impl Status {
     /// The newest storage format that any running server supports.
     pub fn target_format(&self) -> u16 {

@@ -53,10 +53,19 @@ fn each_format_is_enabled_only_when_every_server_can_read_it() {
     }
     assert_eq!(format(), PREVIOUS);
 
-    report_peer(&url, "0.4.0", NEWEST);
-    rig.wait_until("the status names the last step", TIMEOUT, || {
-        output("status").contains("run `pd store upgrade`")
-    });
+    let upgrade_peer = || {
+        report_peer(&url, "0.4.0", NEWEST);
+        rig.wait_until("the status names the last step", TIMEOUT, || {
+            output("status").contains("run `pd store upgrade`")
+        });
+    };
+    upgrade_peer();
+    // A rollback just before the command, which the server has not noticed yet.
+    report_peer(&url, "0.3.0", PREVIOUS);
+    has(&output("store upgrade"), &["cannot read storage format 7: old"]);
+    assert_eq!(format(), PREVIOUS);
+
+    upgrade_peer();
     rig.ok(&["store", "upgrade"]);
     assert_eq!(format(), NEWEST);
 }

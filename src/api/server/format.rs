@@ -1,5 +1,8 @@
 //! `/format`: enables a newer storage format. An addition of `pd`.
 
+use std::time::Duration;
+
+use pd_base::clock::within;
 use pd_base::time::Timestamp;
 use pd_domain::access::Access::Administer;
 use pd_domain::command::Operation;
@@ -13,6 +16,9 @@ use crate::rest::error::{Error, Reply};
 use crate::rest::reply;
 use crate::routes::Routes;
 
+/// The list of servers is refreshed every five seconds.
+const PEER_REFRESH_TIMEOUT: Duration = Duration::from_secs(15);
+
 pub(crate) fn routes() -> Routes {
     Routes::default().put("/format", Administer, enable)
 }
@@ -20,7 +26,18 @@ pub(crate) fn routes() -> Routes {
 /// Allows entries and snapshots in this format, if every process can read it. This cannot be undone.
 async fn enable(mut cx: RequestContext, Body(One(wanted)): Body<One<Format>>) -> Reply {
     let parts = cx.deps();
-    let (process, peers) = (parts.process.borrow().clone(), parts.peers.borrow().clone());
+    let process = parts.process.borrow().clone();
+    let mut peers = parts.peers.clone();
+    if process.shares_store() {
+        // The cached list is seconds old, and would miss an outdated server that has just started.
+        peers.mark_unchanged();
+        if !matches!(within(&*parts.clock, PEER_REFRESH_TIMEOUT, peers.changed()).await, Some(Ok(()))) {
+            return Err(Error::conflict(
+                "cannot check the versions of the other servers: run `pd status` to check the database",
+            ));
+        }
+    }
+    let peers = peers.borrow().clone();
     format_blocker(wanted.version, &process, &peers, parts.clock.now()).map_or(Ok(()), Err)?;
     cx.submit(Operation::EnableFormat { format: wanted.version }, None).await?;
     reply::one(Format { version: format::of(cx.state.format) })
@@ -28,8 +45,7 @@ async fn enable(mut cx: RequestContext, Body(One(wanted)): Body<One<Format>>) ->
 
 /// The error if a process cannot read this format, or if there may be processes that are not known yet.
 fn format_blocker(wanted: u16, process: &Process, peers: &[ProcessReport], now: Timestamp) -> Option<Error> {
-    let is_among_many = process.stages.iter().any(|stage| stage.works_on.is_some());
-    if is_among_many && !peers.iter().any(|peer| peer.process.process == process.process) {
+    if process.shares_store() && !peers.iter().any(|peer| peer.process.process == process.process) {
         let reason = "this server has not discovered the other servers yet: try again in 30 seconds";
         return Some(Error::conflict(reason));
     }
