@@ -264,12 +264,13 @@ impl Status {
 /// Names the servers that cannot read a storage format, if there are any.
 pub fn upgrade_blocker(format: u16, reports: &[ProcessReport], now: Timestamp) -> Option<String> {
     let outdated = running(reports, now).filter(|process| process.newest_format.max(1) < format);
-    let nodes: Vec<&str> = outdated.map(|process| process.node.as_str()).collect();
+    let nodes: Vec<String> =
+        outdated.map(|process| format!("{} ({})", process.node, process.version)).collect();
     if nodes.is_empty() {
         return None;
     }
     Some(format!(
-        "these servers cannot read storage format {format}: {}. Upgrade them; a server that was shut down is ignored \
+        "upgrade the servers that cannot read storage format {format}: {}. A server that was shut down is ignored \
          after ten minutes",
         nodes.join(", ")
     ))

@@ -68,4 +68,10 @@ fn each_format_is_enabled_only_when_every_server_can_read_it() {
     upgrade_peer();
     rig.ok(&["store", "upgrade"]);
     assert_eq!(format(), NEWEST);
+
+    report_peer(&url, "0.3.0", PREVIOUS);
+    rig.wait_until("the doctor reports the stopped server", TIMEOUT, || {
+        output("doctor").contains("outdated servers have stopped paging")
+    });
+    has(&output("store upgrade"), &["cannot read storage format 7: old (0.3.0)"]);
 }

@@ -65,6 +65,7 @@ mod tests {
         let process = |node: &str, newest_format, works_on| Process {
             node: node.to_owned(),
             process: node.to_owned(),
+            version: "0.1.0".to_owned(),
             newest_format,
             stages: vec![stage(works_on)],
             ..Process::default()
@@ -82,7 +83,7 @@ mod tests {
         assert!(refused(&me, &[]).expect("not known yet").contains("try again"));
         assert_eq!(refused(&me, &[peer("a", 2, lately), peer("b", 2, lately)]), None);
         let old = refused(&me, &[peer("a", 2, lately), peer("b", 0, lately)]).expect("an old one");
-        assert!(old.contains("format 2: b."), "{old}");
+        assert!(old.contains("format 2: b (0.1.0)."), "{old}");
         assert_eq!(refused(&me, &[peer("a", 2, lately), peer("b", 0, long_ago)]), None);
     }
 }

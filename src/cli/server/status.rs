@@ -142,10 +142,17 @@ fn format_line(status: &Status) -> String {
 /// The next step of an unfinished upgrade.
 pub(super) fn upgrade_advice(status: &Status) -> Option<String> {
     let target = status.target_format();
-    let is_pending = status.is_upgrade_pending();
-    status
-        .upgrade_blocker()
-        .or_else(|| is_pending.then(|| format!("run `pd store upgrade` to enable format {target}")))
+    match (status.upgrade_blocker(), status.is_upgrade_pending()) {
+        (Some(blocker), true) => Some(blocker),
+        (Some(blocker), false) => Some(format!("outdated servers have stopped paging; {blocker}")),
+        (None, true) if status.process.shares_store() => {
+            Some(format!("run `pd store upgrade` to enable format {target}"))
+        }
+        (None, true) => Some(format!(
+            "the server enables format {target} after a successful backup; `pd store upgrade` skips that backup"
+        )),
+        (None, false) => None,
+    }
 }
 
 /// Empty without load.

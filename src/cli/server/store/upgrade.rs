@@ -34,19 +34,19 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let format = status.format.max(1);
     let newest = status.target_format();
     let now = session.now();
+    // The server checks this too, but not in a dry run, and not if it is itself the outdated one.
+    if let Some(reason) = status.upgrade_blocker() {
+        return Err(CliError::failed(reason).into());
+    }
     if !status.is_upgrade_pending() {
         let version = Format { version: format };
         session.out.object(
             "format",
             &version,
-            |_| format!("the data is already in storage format {format}"),
+            |_| format!("the data is already in storage format {format}, the newest that the running servers support"),
             now,
         )?;
         return Ok(Exit::Ok);
-    }
-    // The server checks this too, but not in a dry run, and not if it is itself the outdated one.
-    if let Some(reason) = status.upgrade_blocker() {
-        return Err(CliError::failed(reason).into());
     }
     let wanted = Format { version: newest };
     let what = format!("upgrade the data from storage format {format} to {newest}");
