@@ -3,7 +3,7 @@
 //! A server on SQLite moves to the newest format automatically, after a backup that the older release can restore. On a
 //! shared store, it only migrates legacy data, and only if every running server can read the result.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use pd_base::clock::SharedClock;
@@ -77,7 +77,7 @@ impl FormatUpgrade {
 
     async fn back_up(&mut self) -> Result<(), String> {
         let at = self.clock.now().to_iso().replace([':', '-'], "");
-        let directory = self.data_dir.at(format!("backup-format-{}-{at}", self.format()));
+        let directory = unused_path(&self.data_dir.at(format!("backup-format-{}-{at}", self.format())));
         tracing::info!(directory = %directory.display(), "backing up the data before upgrading its storage format");
         let backup = Arc::clone(&self.backup);
         let partial = self.data_dir.at(PARTIAL_BACKUP);
@@ -95,6 +95,17 @@ impl FormatUpgrade {
         tracing::warn!("{problem}");
         self.problem.send_replace(Some(problem));
     }
+}
+
+/// Numbers the path if it exists, as it does when the server restarts within a second of its last backup.
+fn unused_path(preferred: &Path) -> PathBuf {
+    let mut path = preferred.to_owned();
+    let mut number = 1;
+    while path.exists() {
+        number += 1;
+        path = disk::with_suffix(preferred, &format!("-{number}"));
+    }
+    path
 }
 
 fn write_backup(backup: &Backup, partial: &Path, directory: &Path) -> Result<(), String> {
@@ -171,6 +182,16 @@ mod tests {
                 reason.contains(&format!("b ({version}). Upgrade every server to 0.3.0 first")),
                 "{reason}"
             );
+        }
+    }
+
+    #[test]
+    fn backups_in_the_same_second_get_different_names() {
+        let data = tempfile::tempdir().expect("a temporary directory");
+        for expected in ["backup", "backup-2", "backup-3"] {
+            let path = unused_path(&data.path().join("backup"));
+            assert_eq!(path, data.path().join(expected));
+            std::fs::create_dir(path).expect("the name is free");
         }
     }
 
