@@ -16,8 +16,8 @@ use crate::rest::error::{Error, Reply};
 use crate::rest::reply;
 use crate::routes::Routes;
 
-/// The list of servers is refreshed every five seconds.
-const PEER_REFRESH_TIMEOUT: Duration = Duration::from_secs(15);
+/// Longer than the 5 s between refreshes of the server list, and shorter than the CLI's default timeout.
+const PEER_REFRESH_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(crate) fn routes() -> Routes {
     Routes::default().put("/format", Administer, enable)
