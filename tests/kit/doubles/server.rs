@@ -1,7 +1,8 @@
 //! Shared by the mock servers: a listener on its own thread, and a record that can be waited on.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr};
+use std::os::fd::OwnedFd;
 use std::sync::{Arc, Condvar, Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -42,7 +43,7 @@ impl ServerThread {
                 loop {
                     tokio::select! {
                         biased;
-                        _ = &mut stopped => return,
+                        _ = &mut stopped => return stop_listening(listener),
                         accepted = listener.accept() => if let Ok((stream, _)) = accepted {
                             stream.set_nodelay(true).unwrap();
                             tokio::spawn(serve(stream));
@@ -62,6 +63,13 @@ fn listen(at: IpAddr) -> TcpListener {
     socket.set_recv_buffer_size(RECEIVE_BUFFER_BYTES).unwrap();
     socket.bind(SocketAddr::new(at, 0)).unwrap();
     socket.listen(1024).unwrap()
+}
+
+/// Closing is not enough, because a child process that another test is starting shares the socket until it calls exec.
+fn stop_listening(listener: TcpListener) {
+    let socket = std::net::TcpStream::from(OwnedFd::from(listener.into_std().unwrap()));
+    // Not every system can shut down a listening socket.
+    let _ = socket.shutdown(Shutdown::Both);
 }
 
 impl Drop for ServerThread {
