@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use pd_kit::doubles::ntfy;
-use pd_kit::office::{LIMIT, Office, SCREENS, has, link, office, status};
+use pd_kit::office::{LIMIT, Office, SCREENS, has, link, office, office_at, status};
 use pd_kit::rig::chromium::Chromium;
 use serde_json::json;
 
@@ -50,7 +50,8 @@ fn a_first_day_without_scripts() {
 fn first_day(has_scripts: bool) {
     let browser = &mut Chromium::start();
     browser.call("Emulation.setScriptExecutionDisabled", json!({"value": !has_scripts}));
-    let office = office();
+    // A Tuesday: Bob takes tomorrow off, which must be part of his shift.
+    let office = office_at(Some("2041-01-08T12:00:00Z"));
     join(&office, browser);
     assert_eq!(browser.evaluate("document.body.classList.contains('scripted')"), has_scripts);
     answer(&office, browser);

@@ -153,7 +153,12 @@ pub const SCREENS: [&str; 12] = [
 
 /// Bob is on call for `shop` this week, and Carol the next. Dan is in `backup`.
 pub fn office() -> Office {
-    let office = Office::open("");
+    office_at(None)
+}
+
+/// As [`office`], with the clock set to `time`.
+pub fn office_at(time: Option<&str>) -> Office {
+    let office = Office::open_at(time, "");
     office.run(
         "for name in bob carol dan; do pd user create \"$name <$name@example.org>\"; done
         pd schedule create primary --weekly bob,carol; pd schedule create backup --weekly dan,carol
