@@ -63,6 +63,8 @@ pub struct Deps {
     pub process: watch::Receiver<Arc<Process>>,
     /// Reports of the installation's processes; empty where there can be only one.
     pub peers: watch::Receiver<Arc<Vec<ProcessReport>>>,
+    /// Makes the server read `peers` from the store now.
+    pub refresh_peers: Arc<tokio::sync::Notify>,
     pub drills: Arc<dyn Drills>,
     pub token_uses: Arc<TokenUses>,
     pub recorder: Arc<dyn ActivityRecorder>,

@@ -186,6 +186,7 @@ struct Server {
     /// Why this process cannot do all its work, if it needs an operator.
     problem: watch::Sender<Option<String>>,
     peers: watch::Sender<Arc<Vec<ProcessReport>>>,
+    refresh_peers: Arc<tokio::sync::Notify>,
     faults: FaultInjector,
     loops: Loops,
 }
@@ -307,6 +308,7 @@ impl Server {
             store_health,
             problem,
             peers,
+            refresh_peers: Arc::default(),
             faults,
             loops,
         };

@@ -16,8 +16,8 @@ use crate::rest::error::{Error, Reply};
 use crate::rest::reply;
 use crate::routes::Routes;
 
-/// Longer than the 5 s between refreshes of the server list, and shorter than the CLI's default timeout.
-const PEER_REFRESH_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long the store may take to list the servers.
+const PEER_REFRESH_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) fn routes() -> Routes {
     Routes::default().put("/format", Administer, enable)
@@ -31,6 +31,7 @@ async fn enable(mut cx: RequestContext, Body(One(wanted)): Body<One<Format>>) ->
     if process.shares_store() {
         // The cached list is seconds old, and would miss an outdated server that has just started.
         peers.mark_unchanged();
+        parts.refresh_peers.notify_one();
         if !matches!(within(&*parts.clock, PEER_REFRESH_TIMEOUT, peers.changed()).await, Some(Ok(()))) {
             return Err(Error::conflict(
                 "cannot check the versions of the other servers: run `pd status` to check the database",

@@ -74,6 +74,7 @@ impl Server {
             token_uses,
             recorder,
             peers: self.peers.subscribe(),
+            refresh_peers: Arc::clone(&self.refresh_peers),
             drills: Arc::new(adapters::DrillService(self.start_drills())),
             mail_relays: Arc::new(MailRelays::new(
                 self.sources.transports.email.clone(),

@@ -29,7 +29,15 @@ impl Server {
         if let Some(doors) = clusters.iter().find(|cluster| cluster.uses.contains(&"doors")) {
             let (clock, shutdown) = (Arc::clone(&self.world.clock), self.world.shutdown.clone());
             let results = (self.peers.clone(), away_since);
-            tokio::spawn(peers::exchange_status(doors.clone(), process.clone(), results, clock, shutdown));
+            let refresh = Arc::clone(&self.refresh_peers);
+            tokio::spawn(peers::exchange_status(
+                doors.clone(),
+                process.clone(),
+                results,
+                refresh,
+                clock,
+                shutdown,
+            ));
         }
         (process, Predecessor::Reports(last_report))
     }

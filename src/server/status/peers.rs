@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_base::clock::SharedClock;
+use pd_base::clock::{SharedClock, within};
 use pd_base::time::Timestamp;
 use pd_domain::notify::limits::CLOCK_SKEW_MAX;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::PeerSettings;
 use pd_store::shared::{self, Database, Presence};
 use pd_wire::status::{Process, ProcessReport};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{Notify, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
@@ -125,11 +125,12 @@ fn with_namesakes(
 
 /// Publishes this process's status for the others, and reads theirs, until the shutdown. It is displayed, and shows
 /// when polling has to be taken over. `doors` is where the rows are. If no process ran when this one started,
-/// `away_since` gets the time of the last report.
+/// `away_since` gets the time of the last report. `refresh` asks for a read ahead of schedule.
 pub(crate) async fn exchange_status(
     doors: Cluster,
     me: watch::Receiver<Arc<Process>>,
     (publish, away_since): (watch::Sender<Arc<Vec<ProcessReport>>>, oneshot::Sender<Timestamp>),
+    refresh: Arc<Notify>,
     clock: SharedClock,
     shutdown: CancellationToken,
 ) {
@@ -163,7 +164,7 @@ pub(crate) async fn exchange_status(
                 read_reports(presence, &publish, &node, &clock).await;
             }
         }
-        shutdown.run_until_cancelled(clock.sleep(READ_EVERY)).await;
+        shutdown.run_until_cancelled(within(&*clock, READ_EVERY, refresh.notified())).await;
     }
 }
 

@@ -252,6 +252,7 @@ impl Fixture {
             settings,
             process: told,
             peers: watch::channel(Arc::default()).1,
+            refresh_peers: Arc::default(),
             drills: Arc::new(NoDrills),
             token_uses: Arc::default(),
             recorder: Arc::new(NoActivity),
