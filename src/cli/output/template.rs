@@ -49,10 +49,7 @@ impl Template {
         now: Timestamp,
         reader: Audience,
     ) -> Result<String, String> {
-        self.fill_in(&environment(now, reader), input)
-    }
-
-    fn fill_in(&self, environment: &Environment<'_>, input: &serde_json::Value) -> Result<String, String> {
+        let environment = environment(now, reader);
         let template = environment.template_from_str(&self.0).map_err(|error| told(&error))?;
         let given = match input {
             serde_json::Value::Object(_) => Value::from(Serde(input)),
@@ -247,11 +244,6 @@ mod tests {
     #[test]
     fn it_ends() {
         let endless = "{% for a in range(9999) %}{% for b in range(9999) %}{{ b }}{% endfor %}{% endfor %}";
-        let mut environment = environment(Timestamp::EPOCH, PERSON);
-        assert_eq!(environment.fuel(), Some(FUEL));
-        // An unoptimized build needs many seconds to use up the real limit.
-        environment.set_fuel(Some(FUEL / 100));
-        let error = Template::parse(endless).unwrap().fill_in(&environment, &json!({})).unwrap_err();
-        assert!(error.contains("too many steps"), "{error}");
+        assert!(fill(endless, &json!({})).unwrap_err().contains("too many steps"));
     }
 }

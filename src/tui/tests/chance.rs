@@ -156,8 +156,7 @@ proptest! {
         for step in steps {
             take(&mut world, step);
             holds(&world);
-            render(&world.model);
+            draw(&world.model);
         }
-draw(&world.model);
     }
 }

@@ -141,12 +141,6 @@ pub(super) fn draw(model: &Model) -> Buffer {
     terminal.backend().buffer().clone()
 }
 
-/// As [`draw`], without the slow comparison with the previous frame that a terminal needs.
-pub(super) fn render(model: &Model) {
-    let mut terminal = Terminal::new(TestBackend::new(model.width, model.height)).unwrap();
-    view(model, &mut terminal.get_frame());
-}
-
 fn shown(buffer: &Buffer) -> String {
     (0..buffer.area.height).map(|y| row(buffer, y)).collect::<Vec<_>>().join("\n")
 }
