@@ -83,6 +83,5 @@ fn step_through(source: &Connection, copy: &mut Connection) -> Result<(), rusqli
 fn publish(part: &Path, to: &Path) -> Result<(), BackupError> {
     let io = |source| BackupError::Io { path: to.to_owned(), source };
     File::open(part).and_then(|file| file.sync_all()).map_err(io)?;
-    std::fs::rename(part, to).map_err(io)?;
-    disk::sync_dir(disk::parent_dir(to)).map_err(io)
+    disk::rename_durably(part, to).map_err(io)
 }
