@@ -62,7 +62,7 @@ const CROWDED_PAUSE: Duration = Duration::from_millis(2);
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// How long the status mentions that clients were refused.
 const HINT_SECONDS: u64 = 300;
-/// So many clients at a time are told that all connections are busy; the connections of others are just closed.
+/// Maximum number of concurrent 503 responses at the connection limit. Further connections are closed without a response.
 const REFUSALS: usize = 32;
 /// Timeout of such a refusal, with the client's request.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(2);
