@@ -8,6 +8,7 @@ use pd_kit::bench::server::written;
 use pd_kit::rig::Rig;
 use pd_kit::rig::power::list_files;
 use pd_kit::rig::system::assert_idle;
+use rusqlite::{Connection, OpenFlags};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 const CONNECTIONS: u64 = 10_000;
@@ -62,6 +63,19 @@ fn ten_thousand_idle_connections_cost_little_and_hurt_nobody() {
     assert_eq!(rig.trigger("after").status, 202);
 }
 
+/// The kernel charges the first reader after a write for two updates: the file's access time, and SQLite's read mark
+/// in the memory-mapped `-shm` file. Later readers change neither.
+fn read_stores(rig: &Rig) {
+    for file in list_files(rig.data()) {
+        let path = rig.data().join(file);
+        if path.extension().is_some_and(|extension| extension == "db") {
+            let database = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
+            database.query_row("SELECT count(*) FROM sqlite_schema", [], |_| Ok(())).unwrap();
+        }
+        std::fs::read(path).unwrap();
+    }
+}
+
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn an_idle_server_writes_nothing_and_hardly_runs() {
@@ -82,11 +96,8 @@ fn an_idle_server_writes_nothing_and_hardly_runs() {
         files.sort();
         files
     };
-    // The first read after a write updates a file's access time, which some file systems count as a write by the reader.
-    // A background job reads the stores at a random time, so this test must read them first.
-    for file in list_files(rig.data()) {
-        std::fs::read(rig.data().join(file)).unwrap();
-    }
+    // A background job reads the stores at a random time, so this test must be their first reader.
+    read_stores(&rig);
     let bytes = written(rig.pid());
     let files = modified();
     // Its timers cause about 25 wakeups per second.
