@@ -42,6 +42,8 @@ use simulation_run::SimulationRun;
 
 /// How often the journals are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// Append attempts are counted over this many checks.
+const BUSY_LOOP_CHECK_EVERY: u64 = 8;
 
 #[derive(Debug)]
 pub struct Report {
@@ -141,6 +143,11 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         looks += 1;
         let lives = town.processes();
         town.check(|check, trace| check.check_processes(trace, &lives, looks));
+        if looks.is_multiple_of(BUSY_LOOP_CHECK_EVERY) {
+            let mut busy_loops = town.stage_store_faults.take_busy_loops();
+            busy_loops.extend(town.door_store_faults.take_busy_loops());
+            town.check(|check, trace| check.fail_all(trace, busy_loops));
+        }
     }
     let lives = town.processes();
     let tally = town.check(|check, trace| {

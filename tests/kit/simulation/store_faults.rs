@@ -1,5 +1,6 @@
 //! Faults between the machines and a store.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -7,10 +8,14 @@ use pd_store::journal::{JournalName, Seq};
 
 use super::gate::Gate;
 use super::rng::Rng;
+use super::simulation_run::machine_name;
 use crate::memory::journal::{Fault, FaultPlan, Op, OpKind, ProcessId};
 
 /// The process number by which the checks read stores; it never has a fault.
 pub(super) const CHECKER: ProcessId = 1000;
+
+/// More appends to one slot between two checks mean that the process retries without backoff.
+const APPENDS_PER_SLOT_MAX: u32 = 50;
 
 /// Of 1,000 operations of one machine on one store, how many fail in each way.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -40,6 +45,8 @@ struct Inner {
     unavailable: bool,
     /// The process to freeze at its next append, which fails.
     awaited_append: Option<(usize, Gate)>,
+    /// Append attempts since the last check.
+    appends: BTreeMap<(ProcessId, JournalName, Seq), u32>,
 }
 
 /// What is impossible with an unavailable journal.
@@ -59,6 +66,7 @@ impl StoreFaults {
             outages: Vec::new(),
             unavailable: false,
             awaited_append: None,
+            appends: BTreeMap::new(),
         })))
     }
 
@@ -95,6 +103,19 @@ impl StoreFaults {
         self.lock().awaited_append.is_some()
     }
 
+    /// Reports the processes that retried an append in a busy loop since the previous call.
+    pub(super) fn take_busy_loops(&self) -> Vec<String> {
+        let appends = std::mem::take(&mut self.lock().appends);
+        appends
+            .into_iter()
+            .filter(|(_, attempts)| *attempts > APPENDS_PER_SLOT_MAX)
+            .map(|((machine, journal, slot), attempts)| {
+                let machine = machine_name(machine as usize);
+                format!("{machine} tried slot {slot} of {journal} {attempts} times without backoff")
+            })
+            .collect()
+    }
+
     /// The faults, as the store consults them before each operation.
     pub(super) fn fault_plan(&self) -> impl FaultPlan {
         let weather = self.clone();
@@ -108,6 +129,11 @@ impl StoreFaults {
 
 impl Inner {
     fn fault(&mut self, op: &Op) -> Fault {
+        if op.kind == OpKind::Append
+            && let Some(journal) = &op.journal
+        {
+            *self.appends.entry((op.process, journal.clone(), op.at)).or_default() += 1;
+        }
         let is_it = |(machine, _): &mut (usize, Gate)| {
             op.kind == OpKind::Append && u32::try_from(*machine).ok() == Some(op.process)
         };

@@ -154,7 +154,7 @@ impl Checker {
         }
     }
 
-    fn fail_all(&mut self, trace: &Trace, all: Vec<String>) {
+    pub(super) fn fail_all(&mut self, trace: &Trace, all: Vec<String>) {
         for what in all {
             self.fail(trace, what);
         }
