@@ -270,6 +270,7 @@ fn execute(mut cli: Cli) -> ExitCode {
         None if tui::opens_by_default(&session) => Command::Tui(tui::Args::default()).run(&mut session),
         None => session.out.text(QUICK_START).map(|()| Exit::Ok).map_err(Into::into),
     };
+    session.warn_if_stale();
     let exit = result.unwrap_or_else(|error| session.report_error(&error));
     ExitCode::from(exit.code())
 }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -37,12 +38,25 @@ pub(super) struct Session {
     pub(super) out: Output,
     clock: SharedClock,
     ids: SharedIds,
+    saw_stale: Arc<AtomicBool>,
 }
 
 impl Session {
     pub(super) fn new(global: Global) -> Self {
         let out = Output::new(global.output_options());
-        Self { global, out, clock: Arc::new(SystemClock::new()), ids: Arc::new(SystemIds) }
+        Self {
+            global,
+            out,
+            clock: Arc::new(SystemClock::new()),
+            ids: Arc::new(SystemIds),
+            saw_stale: Arc::default(),
+        }
+    }
+
+    pub(super) fn warn_if_stale(&mut self) {
+        if self.saw_stale.load(Ordering::Relaxed) {
+            self.out.warn("the server could not sync with its database, so this data may be out of date");
+        }
     }
 
     /// Runs an async command; Ctrl-C ends it.
@@ -281,12 +295,14 @@ impl Session {
 
     /// A client for another server; ignores the spool.
     pub(super) fn client_with(&self, target: Target, patience: Timeouts) -> anyhow::Result<Client> {
-        Ok(Client::new(target, patience, self.clock.clone(), self.ids.clone())?)
+        Ok(Client::new(target, patience, self.clock.clone(), self.ids.clone())?
+            .reporting_stale_to(Arc::clone(&self.saw_stale)))
     }
 
     fn new_client(&self, target: Target, retry: Duration) -> anyhow::Result<Client> {
         let patience = Timeouts { attempt: self.global.timeout, total: self.global.retry.unwrap_or(retry) };
-        Ok(Client::new(target, patience, self.clock.clone(), self.ids.clone())?)
+        Ok(Client::new(target, patience, self.clock.clone(), self.ids.clone())?
+            .reporting_stale_to(Arc::clone(&self.saw_stale)))
     }
 
     pub(super) fn spool(&self) -> anyhow::Result<Spool> {

@@ -1,6 +1,7 @@
 //! Sends requests to the first endpoint that answers, and retries them while that is safe.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -137,6 +138,8 @@ pub struct Client {
     clock: SharedClock,
     ids: SharedIds,
     saved: Option<Arc<SavedResponses>>,
+    /// Set when a response is marked as stale.
+    saw_stale: Arc<AtomicBool>,
 }
 
 impl Client {
@@ -163,11 +166,16 @@ impl Client {
             builder = builder.tls_backend_preconfigured(bare);
         }
         let http = builder.build().map_err(|error| Error::Setup(root_cause(&error)))?;
-        Ok(Self { http, target, patience, clock, ids, saved: None })
+        Ok(Self { http, target, patience, clock, ids, saved: None, saw_stale: Arc::default() })
     }
 
     pub fn target(&self) -> &Target {
         &self.target
+    }
+
+    /// Sets `saw_stale` when a server marks a response as stale.
+    pub fn reporting_stale_to(self, saw_stale: Arc<AtomicBool>) -> Self {
+        Self { saw_stale, ..self }
     }
 
     pub fn with_timeouts(&self, patience: Timeouts) -> Self {
@@ -239,6 +247,10 @@ impl Client {
     async fn send_to_any(&self, request: &Request, limit: Duration) -> Result<Response, Failure> {
         let mut last = None;
         for base in &self.target.urls {
+            // A command may have to wait for a failover, so the last server gets the full timeout. Events have no token, and
+            // are spooled instead.
+            let is_last = self.target.urls.last() == Some(base);
+            let limit = if is_last && request.with_token { self.patience.attempt } else { limit };
             match self.send_to(base, request, limit).await {
                 Err(failure) if failure.retry => last = Some(failure),
                 done => return done,
@@ -358,6 +370,9 @@ impl Client {
             error: connection_error(base, error),
         };
         let response = call.send().await.map_err(|error| unreachable(&error))?;
+        if response.headers().contains_key(pd_wire::status::STALE_HEADER) {
+            self.saw_stale.store(true, Ordering::Relaxed);
+        }
         let status = response.status();
         let retry_after = retry_after(&response);
         let body = read_body(response).await.map_err(|error| match error {

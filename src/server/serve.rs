@@ -21,7 +21,7 @@ use pd_pipeline::ingest::{Admission, CommandIntake, Deps, EventIntake, FirstDoor
 use pd_pipeline::notify::sender::Sender;
 use pd_pipeline::self_monitor::outlook::Outlook;
 use pd_pipeline::self_monitor::rules::StoreHealth;
-use pd_pipeline::stage::{self, Handle, ProcessEnv};
+use pd_pipeline::stage::{self, Handle, ProcessEnv, ReadBarrier};
 use pd_pipeline::{drill, pacer};
 use pd_wire::status::ProcessReport;
 use tokio::sync::watch;
@@ -165,6 +165,8 @@ struct Server {
     stores: Stores,
     url: Url,
     incidents: Handle<Incidents>,
+    /// `None` on SQLite.
+    barrier: Option<ReadBarrier>,
     sender: Sender,
     events: EventIntake,
     commands: CommandIntake,
@@ -217,6 +219,10 @@ impl Server {
         let Stages { incidents, notify, wakeup, sender, epoch, store_health, transports, tasks } =
             stages::build(&deps).await?;
 
+        let barrier = config
+            .store
+            .are_shared()
+            .then(|| ReadBarrier::new(incidents.synced_at.clone(), wakeup.clone(), Arc::clone(&world.clock)));
         let (publish_closed, closed) = watch::channel(None);
         let deps = Deps {
             store: Arc::clone(&stores.doors),
@@ -227,11 +233,9 @@ impl Server {
             wakeup: wakeup.clone(),
             state: incidents.state.clone(),
             latest: Arc::new(LocalReplicas {
-                journal: Arc::clone(&stores.incidents),
                 incidents: incidents.clone(),
                 notify: notify.clone(),
-                wakeup,
-                clock: Arc::clone(&world.clock),
+                barrier: barrier.clone(),
                 started,
             }),
             closed: closed.clone(),
@@ -293,6 +297,7 @@ impl Server {
             stores,
             url,
             incidents,
+            barrier,
             sender,
             events,
             commands,

@@ -11,6 +11,9 @@ use super::tolerant::or_default;
 /// Age from which the oldest work of a stage is overdue.
 pub const OVERDUE_SECONDS: f64 = 30.0;
 
+/// Marks a response from a server that could not check the store for newer data. The value is the data's age in seconds.
+pub const STALE_HEADER: &str = "pd-stale-seconds";
+
 /// `GET /health`: whether the process accepts events.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]

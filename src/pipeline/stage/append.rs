@@ -142,6 +142,7 @@ impl<S: Stage> Loop<S> {
         let now = self.env.clock.monotonic();
         (self.appended_at, self.followed_at) = (Some(now), now);
         self.publish_replica();
+        self.synced_at.send_replace(self.known_until);
         let followed_at = (!self.ownership.is_alone()).then_some(entry.at);
         self.status.send_modify(|status| {
             status.followed_at = followed_at;

@@ -12,6 +12,8 @@ use super::{Body, Error, Loop, Sharing, Stage, WakeReason, WorkKind};
 
 /// Minimum pause between two reads of the own journal, however often the stage is woken.
 const FOLLOW_MIN: Duration = Duration::from_millis(20);
+/// The same while requests are waiting. It caps the reads that clients can cause at 200 per second.
+const READER_INTERVAL: Duration = Duration::from_millis(5);
 
 impl<S: Stage> Loop<S> {
     /// Applies what others have appended, once per poll interval, whatever the load.
@@ -20,8 +22,18 @@ impl<S: Stage> Loop<S> {
         let since = self.env.clock.monotonic().saturating_sub(self.followed_at);
         if since >= many.poll || (rung.has(WakeReason::ThisStage) && since >= FOLLOW_MIN) {
             self.catch_up().await?;
+        } else if rung.has(WakeReason::Reader) && !self.is_about_to_append() {
+            if since < READER_INTERVAL {
+                self.env.sleep(READER_INTERVAL - since).await;
+            }
+            self.catch_up().await?;
         }
         Ok(())
+    }
+
+    /// A successful append also proves that the replica is up to date, so a busy stage needs no extra read.
+    fn is_about_to_append(&self) -> bool {
+        self.ownership.owns(WorkKind::Consuming) && self.sources.waiting() > 0
     }
 
     /// Applies some of what others have appended. Returns whether there was any.
@@ -31,6 +43,7 @@ impl<S: Stage> Loop<S> {
         let next = self.replica.next;
         let mut moved = false;
         let news = self.read_verified().await;
+        let is_complete = news.as_ref().is_ok_and(NewEntries::is_complete);
         if news.is_ok() {
             self.known_until = self.followed_at;
         }
@@ -56,6 +69,9 @@ impl<S: Stage> Loop<S> {
             self.start_over();
         } else if next != self.replica.next {
             self.publish_replica();
+        }
+        if is_complete {
+            self.synced_at.send_replace(self.known_until);
         }
         Ok(next != self.replica.next)
     }
@@ -191,7 +207,11 @@ impl<S: Stage> Loop<S> {
             dead_peers: &silent,
         };
         for (duty, from) in self.ownership.decide(&all, &moment, |limit| self.env.ids.jitter(limit)) {
-            tracing::info!(stage = %self.journal, ?duty, %from, "taking over work of an unresponsive process");
+            if from.is_nil() {
+                tracing::debug!(stage = %self.journal, ?duty, "starting work with no known owner");
+            } else {
+                tracing::info!(stage = %self.journal, ?duty, %from, "taking over work of an unresponsive process");
+            }
         }
     }
 

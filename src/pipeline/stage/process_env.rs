@@ -96,6 +96,8 @@ pub struct Handle<S: Stage> {
     /// The same without its position: what most readers need.
     pub state: watch::Receiver<Arc<S::State>>,
     pub status: watch::Receiver<Status>,
+    /// On a shared store, the replica has every entry that was appended before this monotonic time.
+    pub synced_at: watch::Receiver<Duration>,
     /// Accepts local inputs.
     pub local: mpsc::Sender<S::Input>,
     /// Replicas at positions that other processes remember, too; empty if there is no other process.
@@ -117,6 +119,7 @@ impl<S: Stage> Clone for Handle<S> {
             replica: self.replica.clone(),
             state: self.state.clone(),
             status: self.status.clone(),
+            synced_at: self.synced_at.clone(),
             local: self.local.clone(),
             history: self.history.clone(),
             halt: self.halt.clone(),

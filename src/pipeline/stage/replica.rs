@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use pd_base::mutants::{self, Mutant};
-use pd_store::journal::{Entry, JournalName, JournalStore, ReadResult, Seq, Snapshot};
+use pd_store::journal::{ENTRY_BYTES_MAX, Entry, JournalName, JournalStore, ReadResult, Seq, Snapshot};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
@@ -17,6 +17,8 @@ use super::{Body, Cursor, Error, Stage};
 
 /// Bytes read from a journal at a time.
 const READ_BYTES: usize = 4 << 20;
+/// No store limits a read to fewer entries than this.
+const COMPLETE_READ_ENTRIES: usize = 256;
 
 /// A stage's state at one position of its journal. Cheap to clone.
 #[derive(Debug)]
@@ -58,6 +60,15 @@ pub(super) enum NewEntries<S: Stage> {
     Entries(Vec<Entry>),
     /// The next entries are truncated: this is a later snapshot.
     Snapshot(Box<Replica<S>>),
+}
+
+impl<S: Stage> NewEntries<S> {
+    /// Whether the read reached the end of the journal, rather than a limit.
+    pub(super) fn is_complete(&self) -> bool {
+        let Self::Entries(entries) = self else { return false };
+        let bytes: usize = entries.iter().map(|entry| entry.body.len()).sum();
+        entries.len() < COMPLETE_READ_ENTRIES && bytes + ENTRY_BYTES_MAX <= READ_BYTES
+    }
 }
 
 /// The first line of a snapshot. The others are the stage's records; all lines are JSON.

@@ -71,6 +71,7 @@ pub struct Loop<S: Stage> {
     pub(super) publish: watch::Sender<Arc<Replica<S>>>,
     pub(super) publish_state: watch::Sender<Arc<S::State>>,
     pub(super) status: watch::Sender<Status>,
+    pub(super) synced_at: watch::Sender<Duration>,
 }
 
 /// Which inputs are decided together: those of journals and local ones, until a batch of both fails.
@@ -115,7 +116,9 @@ impl<S: Stage> Loop<S> {
         let suspicion = PoisonTracker::new(mark.suspects());
         let (publish_landmarks, landmarks) = watch::channel(Arc::default());
         let (halt, halted) = mpsc::channel(1);
+        let synced_at = watch::Sender::new(Duration::ZERO);
         let handle = Handle {
+            synced_at: synced_at.subscribe(),
             replica: replica_seen,
             state,
             status: status_seen,
@@ -163,6 +166,7 @@ impl<S: Stage> Loop<S> {
             publish,
             publish_state,
             status,
+            synced_at,
         };
         (this, handle)
     }

@@ -18,6 +18,8 @@ pub enum WakeReason {
     Index = 4,
     /// The stage's own journal: a caller waits for what another process appended.
     ThisStage = 8,
+    /// The same for a request that is waiting at the [`ReadBarrier`](super::ReadBarrier).
+    Reader = 16,
 }
 
 impl WakeReason {

@@ -1,11 +1,11 @@
 //! The ports that the server listens on, their TLS certificates, and the middleware in front of its routes.
 
 pub(crate) mod acme;
-pub(crate) mod loading_gate;
 pub(crate) mod mail_listener;
 pub(crate) mod ports;
 pub(crate) mod request_limits;
 pub(crate) mod start_gate;
+pub(crate) mod state_gate;
 pub(crate) mod tls;
 
 use std::net::SocketAddr;

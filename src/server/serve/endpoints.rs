@@ -16,7 +16,8 @@ use crate::adapters::mail_relays::MailRelays;
 use crate::adapters::{self, message_previews};
 use crate::config::Config;
 use crate::listen::mail_listener::MailListener;
-use crate::listen::{loading_gate, request_limits};
+use crate::listen::request_limits;
+use crate::listen::state_gate::StateGate;
 use crate::status::metrics;
 use crate::stores::StoreKind;
 
@@ -111,7 +112,8 @@ impl Server {
         tokio::spawn(
             self.serving.clone().run_until_cancelled_owned(pd_api::send_weekly_reports(deps.clone())),
         );
-        let rest = loading_gate::once_loaded(pd_api::router(deps), self.incidents.status.clone());
+        let gate = StateGate { incidents: self.incidents.clone(), barrier: self.barrier.clone() };
+        let rest = gate.wrap(pd_api::router(deps));
         let ids = Arc::clone(&self.world.ids);
         let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);
         Ok(pd_api::normalize_paths(doors_for_events.fallback_service(rest)))

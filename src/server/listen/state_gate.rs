@@ -1,0 +1,64 @@
+//! Holds a REST or web request until this server's state includes every write that any server has confirmed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse as _, Response};
+use pd_pipeline::incidents::Incidents;
+use pd_pipeline::stage::{Handle, ReadBarrier};
+use pd_wire::status::STALE_HEADER;
+
+/// These describe the server itself, and must respond whatever the store does.
+const UNGATED_PATHS: &[&str] = &["/health", "/metrics"];
+
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+
+pub(crate) struct StateGate {
+    pub(crate) incidents: Handle<Incidents>,
+    /// `None` on SQLite.
+    pub(crate) barrier: Option<ReadBarrier>,
+}
+
+impl StateGate {
+    pub(crate) fn wrap(self, router: Router) -> Router {
+        router.layer(from_fn_with_state(Arc::new(self), respond_when_current))
+    }
+
+    fn loading_reason(&self) -> Option<String> {
+        let status = self.incidents.status.borrow();
+        if !status.loading {
+            return None;
+        }
+        let blocker = status.start_blocker.clone().or_else(|| status.blocked.clone());
+        Some(blocker.unwrap_or_else(|| "the server is loading its data".to_owned()))
+    }
+}
+
+async fn respond_when_current(State(gate): State<Arc<StateGate>>, request: Request, next: Next) -> Response {
+    if UNGATED_PATHS.contains(&request.uri().path()) {
+        return next.run(request).await;
+    }
+    if let Some(reason) = gate.loading_reason() {
+        return unavailable(reason);
+    }
+    let stale = match &gate.barrier {
+        Some(barrier) => barrier.wait().await.err(),
+        None => None,
+    };
+    if gate.incidents.state.borrow().account.is_none() {
+        return unavailable("the installation is being set up".to_owned());
+    }
+    let mut response = next.run(request).await;
+    if let Some(stale) = stale {
+        response.headers_mut().insert(STALE_HEADER, stale.age.as_secs().into());
+    }
+    response
+}
+
+/// An empty state would reject every token with 401, which clients do not retry.
+fn unavailable(reason: String) -> Response {
+    pd_api::Error::unavailable(reason, RETRY_AFTER).into_response()
+}
