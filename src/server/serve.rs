@@ -285,6 +285,8 @@ impl Server {
             kind: stores.kind.clone(),
             peers: peers.subscribe(),
             problem: problem.subscribe(),
+            epoch: epoch.subscribe(),
+            stalled_since: Default::default(),
             active_fault: faults.active.subscribe(),
             outlook,
             reload_hint: watch::Sender::new(None),

@@ -11,10 +11,13 @@ use super::tolerant::or_default;
 /// Age from which the oldest work of a stage is overdue.
 pub const OVERDUE_SECONDS: f64 = 30.0;
 
+/// A server reports four times per minute.
+const REPORT_AGE_MAX: Duration = Duration::from_secs(60);
+
 /// Marks a response from a server that could not check the store for newer data. The value is the data's age in seconds.
 pub const STALE_HEADER: &str = "pd-stale-seconds";
 
-/// `GET /health`: whether the process accepts events.
+/// `GET /health`: whether the server can page.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Health {
@@ -30,6 +33,10 @@ pub struct Health {
 pub struct Process {
     #[serde(flatten)]
     pub health: Health,
+    /// Whether it stores events, even if only other servers can page for them. Reported since 0.4.0.
+    pub accepts_events: bool,
+    /// Whether this is its last report, written during a clean shutdown.
+    pub has_exited: bool,
     pub version: String,
     /// Newest format of stored data that it supports; 0: the first release, which does not report it.
     pub newest_format: u16,
@@ -58,7 +65,7 @@ pub struct Safeguards {
     pub has_heartbeat: bool,
     /// Whether its clock is compared with another.
     pub compares_clock: bool,
-    /// Null: its stores are a cluster.
+    /// Null on Cassandra before 0.4.0.
     pub makes_backups: Option<bool>,
     /// ISO 8601, like the next.
     pub last_backup_at: Option<String>,
@@ -241,6 +248,14 @@ impl Process {
     }
 }
 
+impl ProcessReport {
+    /// The time since the last report, if the server has missed several without a clean shutdown.
+    pub fn downtime(&self, now: Timestamp) -> Option<Duration> {
+        let age = now.since(Timestamp::parse(&self.told_at)?);
+        (age > REPORT_AGE_MAX && !self.process.has_exited).then_some(age)
+    }
+}
+
 impl Status {
     /// The newest storage format that any running server supports.
     pub fn target_format(&self) -> u16 {
@@ -254,12 +269,18 @@ impl Status {
         self.format.max(1) < self.target_format()
     }
 
+    /// The servers exchange their reports through the store, so `processes` is out of date while that is down.
+    pub fn has_current_peers(&self) -> bool {
+        self.process.health.ready || self.process.stores.iter().all(|store| store.error.is_none())
+    }
+
     /// Why `pd store upgrade` would fail.
     pub fn upgrade_blocker(&self) -> Option<String> {
         upgrade_blocker(self.target_format(), &self.processes, self.time())
     }
 
-    fn time(&self) -> Timestamp {
+    /// The time on the server's clock.
+    pub fn time(&self) -> Timestamp {
         Timestamp::parse(&self.now).unwrap_or(Timestamp::EPOCH)
     }
 }

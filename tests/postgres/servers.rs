@@ -155,7 +155,7 @@ fn two_servers_begin_at_once_with_a_key_that_was_made_for_them() {
     for rig in &rigs {
         rig.wait_until("it gives out a token", TIMEOUT, || offline(rig, &["admin", "token"]).0 == 0);
         assert!(
-            !rig.output().contains("does not open") && !rig.output().contains("others can read"),
+            !rig.output().contains("wrong key") && !rig.output().contains("others can read"),
             "{}",
             rig.output()
         );

@@ -120,6 +120,7 @@ pub(super) struct Frame {
     pub(super) said: Option<&'static str>,
     pub(super) offers_undo: bool,
     pub(super) may_respond: bool,
+    pub(super) can_page: bool,
 }
 
 impl Visit {
@@ -138,6 +139,7 @@ impl Visit {
             said: done.map(Done::text),
             offers_undo: is_undoable && done.is_some_and(Done::can_be_undone),
             may_respond: self.may_respond(),
+            can_page: self.cx.deps().process.borrow().health.ready,
         }
     }
 }

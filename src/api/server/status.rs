@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::State as Extract;
 use axum::response::{IntoResponse as _, Response};
-use http::{StatusCode, header};
+use http::{StatusCode, Uri, header};
 use pd_domain::access::Access::Observe;
 use pd_domain::format;
 use pd_domain::incidents::state::{OpenCount, State};
@@ -22,10 +22,12 @@ pub(crate) fn routes() -> Routes {
     Routes::default().get("/status", Observe, status)
 }
 
-/// `GET /health`, for everybody
-pub(crate) async fn health(Extract(api): Extract<Arc<Api>>) -> Response {
+/// `GET /health`, for everybody. With `?check=intake`, the status code only says whether events are accepted.
+pub(crate) async fn health(Extract(api): Extract<Arc<Api>>, uri: Uri) -> Response {
     let process = api.deps.process.borrow().clone();
-    let status = if process.health.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let checks_intake = uri.query().is_some_and(|query| query.split('&').any(|pair| pair == "check=intake"));
+    let passes = if checks_intake { process.accepts_events } else { process.health.ready };
+    let status = if passes { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     reply::json(status, &process.health)
 }
 

@@ -17,7 +17,7 @@ Examples:
 
 /// Show server status
 ///
-/// Shows whether the server accepts events, how far its stages are, and what needs attention.
+/// Shows whether the server can page, how far its stages are, and what needs attention.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub(crate) struct Args {
@@ -95,7 +95,11 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
     }
     out += &load_line(&process.load);
     for store in &process.stores {
-        let state = store.error.as_ref().map_or("ok".to_owned(), |error| Tone::Bad.paint(&escape(error)));
+        let state = match &store.error {
+            None => "ok".to_owned(),
+            Some(error) if process.health.why_not.contains(error) => Tone::Bad.paint("unavailable"),
+            Some(error) => Tone::Bad.paint(&escape(error)),
+        };
         let nodes = cluster::nodes_line(store);
         out += &format!("store {} at {}: {state}{nodes}\n", escape(&store.name), escape(&store.url));
     }

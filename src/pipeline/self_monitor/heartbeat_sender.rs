@@ -1,5 +1,4 @@
-//! Sends the heartbeat. An external monitor misses it when work is overdue, nothing can be stored, or the process is
-//! dead.
+//! Sends the heartbeat while the server can page, so that an external monitor notices when it cannot.
 
 use std::time::Duration;
 
@@ -7,7 +6,6 @@ use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
 
 use super::MonitorHost;
-use super::rules::HealthSample;
 use crate::pacer::Reporter;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -16,20 +14,9 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct HeartbeatSender {
     /// Interval, before jitter: up to a tenth less.
     pub every: Duration,
-    /// No heartbeat is sent while work is older than this.
-    pub overdue_after: Duration,
 }
 
 impl HeartbeatSender {
-    /// Why no heartbeat may be sent at present; `None`: it may.
-    pub(crate) fn withheld_reason(&self, seen: &HealthSample) -> Option<String> {
-        if let Some(reason) = &seen.failing {
-            return Some(format!("withheld: nothing can be stored: {reason}"));
-        }
-        let late = seen.stages.iter().find(|(_, age)| *age >= self.overdue_after)?;
-        Some(format!("withheld: the stage {} is {} s behind", late.0, late.1.as_secs()))
-    }
-
     /// Runs for ever. Withheld and failed heartbeats are not made up for.
     pub(super) async fn run(
         self,
@@ -45,7 +32,7 @@ impl HeartbeatSender {
             clock.sleep(pause).await;
             pause = self.every - ids.jitter(self.every / 10);
             reporter.modify(|status| status.next_round_at = None);
-            let withheld = self.withheld_reason(&host.health());
+            let withheld = host.health().not_ready.map(|reason| format!("withheld: {reason}"));
             if withheld.is_some() {
                 reporter.modify(|status| status.waits_for = withheld);
                 continue;
@@ -62,29 +49,6 @@ impl HeartbeatSender {
                 (status.stepped_at, status.step_took) = (Some(now), took);
                 (status.waits_for, status.failure) = (None, failure);
             });
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn it_is_withheld_when_work_is_late_or_nothing_can_be_stored() {
-        let beat = HeartbeatSender { every: Duration::from_secs(60), overdue_after: Duration::from_secs(60) };
-        let seen = |incidents, failing: Option<&str>| HealthSample {
-            stages: vec![("incidents", Duration::from_secs(incidents)), ("notify", Duration::ZERO)],
-            failing: failing.map(str::to_owned),
-            ..HealthSample::default()
-        };
-        for (seen, withheld) in [
-            (seen(0, None), None),
-            (seen(59, None), None),
-            (seen(60, None), Some("withheld: the stage incidents is 60 s behind")),
-            (seen(0, Some("read-only")), Some("withheld: nothing can be stored: read-only")),
-        ] {
-            assert_eq!(beat.withheld_reason(&seen).as_deref(), withheld);
         }
     }
 }

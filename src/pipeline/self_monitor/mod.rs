@@ -13,6 +13,7 @@
 pub(crate) mod heartbeat_sender;
 pub mod outage_detector;
 pub mod outlook;
+mod peer_check;
 pub mod rules;
 
 use std::sync::Arc;
@@ -141,12 +142,16 @@ impl SelfMonitor {
                 ))
                 .await;
             }
+            if blind.take_recovery(self.clock.monotonic(), seen.not_ready.is_none()) {
+                self.send_outage_alert(&outage_detector::all_clear(&self.settings.node, self.clock.now()))
+                    .await;
+            }
             self.clock.sleep(EVERY).await;
         }
     }
 
     async fn send_outage_alert(&self, call: &OutageAlert) {
-        tracing::error!(subject = call.subject, "sending an outage alert");
+        tracing::warn!(subject = call.subject, "notifying the [watch] contacts");
         let mut backoff = Backoff::new(ALERT_RETRY_FIRST, ALERT_RETRY_MAX);
         for _ in 0..ALERT_ATTEMPTS {
             match self.host.send_outage_alert(call).await {
@@ -159,7 +164,7 @@ impl SelfMonitor {
 
     async fn send_heartbeats(&self, clock: &SharedClock) {
         let Some(every) = self.settings.heartbeat else { return std::future::pending().await };
-        let beat = HeartbeatSender { every, overdue_after: self.settings.bounds.overdue_after };
+        let beat = HeartbeatSender { every };
         beat.run(&*self.host, clock, &self.ids, &self.reporter).await;
     }
 }

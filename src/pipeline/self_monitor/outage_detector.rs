@@ -4,9 +4,14 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 
+/// How long the server must be healthy before the all-clear, so that a flapping store does not send one.
+const ALL_CLEAR_DELAY: Duration = Duration::from_secs(5);
+
 /// A message to the configured contacts, outside of all incidents.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct OutageAlert {
+    /// The `event` field of the webhook.
+    pub event: &'static str,
     pub subject: String,
     pub text: String,
     pub node: String,
@@ -21,13 +26,22 @@ pub(crate) struct OutageDetector {
     delay: Duration,
     since: Option<Duration>,
     reported: bool,
+    owes_all_clear: bool,
+    healthy_since: Option<Duration>,
 }
 
 impl OutageDetector {
     /// Reports an outage after `after`, and up to a quarter more, as the random number `chance` decides.
     pub(crate) fn new(after: Duration, chance: u64) -> Self {
         let quarter = u64::try_from(after.as_millis() / 4).unwrap_or(u64::MAX - 1);
-        Self { after, delay: Duration::from_millis(chance % (quarter + 1)), since: None, reported: false }
+        Self {
+            after,
+            delay: Duration::from_millis(chance % (quarter + 1)),
+            since: None,
+            reported: false,
+            owes_all_clear: false,
+            healthy_since: None,
+        }
     }
 
     /// Takes whether storing fails at present. Returns how long the outage has lasted when it is to be reported.
@@ -41,7 +55,18 @@ impl OutageDetector {
             return None;
         }
         self.reported = true;
+        self.owes_all_clear = true;
         Some(lasted)
+    }
+
+    /// Returns true once, when a reported outage is over.
+    pub(crate) fn take_recovery(&mut self, now: Duration, is_ready: bool) -> bool {
+        if !is_ready || self.since.is_some() {
+            self.healthy_since = None;
+            return false;
+        }
+        now >= *self.healthy_since.get_or_insert(now) + ALL_CLEAR_DELAY
+            && std::mem::take(&mut self.owes_all_clear)
     }
 }
 
@@ -61,7 +86,28 @@ pub(crate) fn outage_alert(node: &str, reason: &str, lasted: Duration, at: Times
          process that is blind sends one, after a random delay: several such messages are about several processes. It \
          is not repeated while this lasts.\n"
     );
-    OutageAlert { subject: format!("pd is blind on {node}"), text, node: node.to_owned(), at }
+    OutageAlert {
+        event: "pd.blind",
+        subject: format!("pd is blind on {node}"),
+        text,
+        node: node.to_owned(),
+        at,
+    }
+}
+
+pub(crate) fn all_clear(node: &str, at: Timestamp) -> OutageAlert {
+    let text = format!(
+        "pd on {node} is accepting events and paging again.\n\
+         \n\
+         Check alert sources that do not retry: events that were rejected during the outage were not stored.\n"
+    );
+    OutageAlert {
+        event: "pd.recovered",
+        subject: format!("pd has recovered on {node}"),
+        text,
+        node: node.to_owned(),
+        at,
+    }
 }
 
 pub(crate) fn loss_alert(node: &str, loss: &str, at: Timestamp) -> OutageAlert {
@@ -76,6 +122,7 @@ pub(crate) fn loss_alert(node: &str, loss: &str, at: Timestamp) -> OutageAlert {
          Each process sends this message once, outside of all incidents, to the contact in its configuration.\n"
     );
     OutageAlert {
+        event: "pd.blind",
         subject: format!("pd has stopped on {node}: its database has lost entries"),
         text,
         node: node.to_owned(),

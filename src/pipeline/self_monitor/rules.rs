@@ -13,6 +13,7 @@ use pd_domain::channel::Channel;
 use pd_domain::event::Severity;
 
 use super::outlook::{Condition, Outlook};
+use super::peer_check::PeerCheck;
 
 /// How long a problem must last before it is reported.
 const REPORT_DELAY: Duration = Duration::from_secs(5);
@@ -59,6 +60,12 @@ pub struct HealthSample {
     pub disabled_subscribers: Vec<String>,
     /// Why nothing can be stored at present; `None`: it can, as far as is known.
     pub failing: Option<String>,
+    /// Why the server cannot page, as `/health` reports it.
+    pub not_ready: Option<String>,
+    /// The same, if only an operator can fix it.
+    pub permanent_problem: Option<String>,
+    /// Each other server, and how long it has been down.
+    pub peers: Vec<(String, Option<Duration>)>,
     /// How it is known that the store has lost entries, and what to do.
     pub lost: Option<String>,
     pub store: StoreHealth,
@@ -121,6 +128,7 @@ pub(crate) struct ProblemTracker {
     /// Earliest time of the next event with a key.
     next_event_at: BTreeMap<String, Duration>,
     providers: BTreeMap<Channel, Provider>,
+    peers: PeerCheck,
 }
 
 impl ProblemTracker {
@@ -131,6 +139,7 @@ impl ProblemTracker {
             problem_since: BTreeMap::new(),
             next_event_at: BTreeMap::new(),
             providers: BTreeMap::new(),
+            peers: PeerCheck::default(),
         }
     }
 
@@ -232,6 +241,7 @@ impl ProblemTracker {
             readings.push(("pd/store-replication".into(), condition(risk, true)));
         }
         let node = &self.node;
+        readings.extend(self.peers.conditions(now, node, seen));
         if let Some(skew) = seen.store.skew.max(seen.outlook.clock_error) {
             let summary = format!("the clock of {node} is {:.1} s off", skew.as_secs_f64());
             let state = condition((skew >= bounds.clock).then_some(summary), skew < bounds.clock / 2);

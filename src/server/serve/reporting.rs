@@ -19,7 +19,7 @@ use crate::stores::StoreKind;
 
 impl Server {
     /// The status of this process, kept up to date, for itself and for the other processes.
-    pub(super) fn publish_status(&self) -> (watch::Receiver<Arc<Process>>, Predecessor) {
+    pub(super) fn publish_status(&mut self) -> (watch::Receiver<Arc<Process>>, Predecessor) {
         let (publish, process) = watch::channel(Arc::new(self.sources.process_status()));
         tokio::spawn(Arc::clone(&self.sources).run(publish));
         let StoreKind::Clusters(clusters) = &self.stores.kind else {
@@ -30,14 +30,13 @@ impl Server {
             let (clock, shutdown) = (Arc::clone(&self.world.clock), self.world.shutdown.clone());
             let results = (self.peers.clone(), away_since);
             let refresh = Arc::clone(&self.refresh_peers);
-            tokio::spawn(peers::exchange_status(
-                doors.clone(),
-                process.clone(),
-                results,
-                refresh,
-                clock,
-                shutdown,
-            ));
+            let exchange =
+                peers::exchange_status(doors.clone(), process.clone(), results, refresh, clock, shutdown);
+            // The shutdown waits for these tasks, so the exit is reported.
+            self.stages.spawn(async {
+                exchange.await;
+                Ok(())
+            });
         }
         (process, Predecessor::Reports(last_report))
     }

@@ -65,8 +65,8 @@ impl Startup {
         if !has_matching_keys(&self.data_dir.keyring, &state) {
             let key = self.data_dir.at("key");
             return self.report_problem(format!(
-                "the key file {} does not open what this installation has sealed: copy the `key` file of a working node, \
-                 and start again; until then, this process accepts events and sends nothing",
+                "wrong key: {} cannot decrypt this installation's contact methods. Copy the `key` file from a working \
+                 server and restart",
                 key.display()
             ));
         }

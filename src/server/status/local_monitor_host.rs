@@ -152,6 +152,15 @@ impl LocalMonitorHost {
         }
     }
 
+    fn peer_downtimes(&self, now: Timestamp) -> Vec<(String, Option<Duration>)> {
+        let reports = self.sources.peers.borrow();
+        reports
+            .iter()
+            .filter(|report| report.process.node != self.sources.node)
+            .map(|report| (report.process.node.clone(), report.downtime(now)))
+            .collect()
+    }
+
     fn note_date(&self, asked: Timestamp, date: Option<Timestamp>) {
         let error = date.map(|date| outlook::clock_error(asked, self.sources.clock.now(), date));
         self.sources.outlook.send_modify(|outlook| outlook.clock_error = error);
@@ -171,7 +180,7 @@ impl LocalMonitorHost {
     async fn call_webhook(&self, call: &OutageAlert) -> Option<AlertDelivery> {
         let url = self.settings.contact_webhook.clone()?;
         let body = json!({
-            "event": "pd.blind",
+            "event": call.event,
             "node": call.node,
             "process": self.sources.process,
             "at": call.at.to_iso_millis(),
@@ -199,20 +208,6 @@ impl MonitorHost for LocalMonitorHost {
             age("incidents", self.sources.incidents.status.borrow().oldest_pending),
             age("notify", self.sources.notify.status.borrow().oldest_pending),
         ];
-        let closed = self.sources.intake_problem.borrow().clone();
-        let away =
-            || self.sources.kind.databases().iter().find_map(|database| database.postgres()?.problem());
-        let failing = closed.or_else(away).or_else(|| {
-            let (store, _) = self.sources.load.appends.failing()?;
-            let of = |blocked: &Option<String>| blocked.clone();
-            let said = match store {
-                "incidents" => of(&self.sources.incidents.status.borrow().blocked),
-                "notify" => of(&self.sources.notify.status.borrow().blocked),
-                _ => None,
-            };
-            let said = said.map_or(String::new(), |said| format!(": {said}"));
-            Some(format!("the store of {store} rejects appends{said}"))
-        });
         let shared = self.messages.counts().filter(|(it, _)| it.spec().provider == Provider::Shared);
         let providers = shared.map(|(channel, counts)| {
             (channel, counts.sent, counts.failed + counts.unknown + counts.postponed)
@@ -236,7 +231,10 @@ impl MonitorHost for LocalMonitorHost {
                 .collect(),
             blocked_providers: self.sources.transports.blocked(),
             disabled_subscribers: disabled.take(SUBSCRIBERS_MAX).map(label).collect(),
-            failing,
+            failing: self.sources.store_problem(),
+            not_ready: self.sources.health().why_not.pop(),
+            permanent_problem: self.sources.permanent_problem(),
+            peers: self.peer_downtimes(now),
             store: *self.store_health.borrow(),
             outlook: self.sources.outlook.borrow().clone(),
         }

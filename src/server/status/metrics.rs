@@ -76,7 +76,7 @@ impl Collector for StatusCollector {
         family(
             &mut encoder,
             "ready",
-            "Whether the process accepts events.",
+            "Whether the server can page.",
             [(Labels::new(), ConstGauge::new(i64::from(process.health.ready)))],
         )?;
         let made = self.sources.active_fault.borrow().as_ref().map(|made| made.kind().name().to_owned());

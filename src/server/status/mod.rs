@@ -1,5 +1,6 @@
 //! The status of this process, kept up to date for `GET /health`, `/status` and the metrics.
 
+mod health;
 pub(crate) mod internal_service;
 pub(crate) mod load;
 pub(crate) mod local_monitor_host;
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use pd_base::clock::SharedClock;
 use pd_base::config::{StoreUrl, Stores};
+use pd_base::lock::Mutex;
 use pd_base::time::Timestamp;
 use pd_channels::Transports;
 use pd_domain::format;
@@ -24,9 +26,7 @@ use pd_pipeline::pacer::{self, Statuses};
 use pd_pipeline::self_monitor::outlook::{Condition, Outlook};
 use pd_pipeline::stage::{self, Handle, WorkKind};
 use pd_store::shared::Database;
-use pd_wire::status::{
-    Health, Job, OVERDUE_SECONDS, Process, ProcessReport, Safeguards, Stage, Store, StoreNode,
-};
+use pd_wire::status::{Job, OVERDUE_SECONDS, Process, ProcessReport, Safeguards, Stage, Store, StoreNode};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -58,6 +58,10 @@ pub(super) struct StatusSources {
     pub(super) peers: watch::Receiver<Arc<Vec<ProcessReport>>>,
     /// Why this process cannot do all its work.
     pub(super) problem: watch::Receiver<Option<String>>,
+    /// Nothing is sent until this is set.
+    pub(super) epoch: watch::Receiver<Option<u32>>,
+    /// When the current store errors or overdue work were first seen, in monotonic time.
+    pub(super) stalled_since: Mutex<Option<Duration>>,
     /// The fault that a drill injects at present.
     pub(super) active_fault: watch::Receiver<Option<InjectedFault>>,
     /// Each part is kept up to date by the task that it is about.
@@ -77,27 +81,11 @@ impl StatusSources {
             stage_status("notify", &self.notify.status.borrow(), now),
         ];
         let closed = self.intake_problem.borrow().clone();
-        let mut why_not: Vec<String> = closed.iter().cloned().collect();
-        let stopped = stages.iter().filter_map(|stage| {
-            stage.stopped.as_ref().map(|reason| format!("the stage {} has stopped: {reason}", stage.name))
-        });
-        let stopped: Vec<String> = stopped.collect();
-        // On clusters, a process whose stage has stopped still accepts events, for the others to process.
-        let parked = if matches!(self.kind, StoreKind::Clusters(_)) {
-            stopped
-        } else {
-            why_not.extend(stopped);
-            Vec::new()
-        };
-        why_not.extend(self.incidents.status.borrow().start_blocker.clone());
-        if self.shutdown.is_cancelled() {
-            why_not.push("the process is shutting down".to_owned());
-        }
+        let health = self.health();
         let late = stages.iter().filter(|stage| stage.oldest_undone_seconds > OVERDUE_SECONDS);
         let mut hints: Vec<String> = late
             .map(|stage| format!("the stage {} is {:.0} s behind", stage.name, stage.oldest_undone_seconds))
             .collect();
-        hints.extend(parked);
         hints.extend(self.problem.borrow().clone());
         hints.extend(self.reload_hint.borrow().clone());
         hints.extend(
@@ -116,10 +104,16 @@ impl StatusSources {
                 hints.push(summary);
             }
         }
-        hints.extend(self.incidents.status.borrow().blocked.clone());
-        hints.extend(self.notify.status.borrow().blocked.clone());
+        if health.ready {
+            hints.extend(self.incidents.status.borrow().blocked.clone());
+            hints.extend(self.notify.status.borrow().blocked.clone());
+            hints.dedup();
+        }
+        hints.retain(|hint| !health.why_not.contains(hint));
         Process {
-            health: Health { ready: why_not.is_empty(), why_not },
+            health,
+            accepts_events: self.accepts_events(),
+            has_exited: false,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             newest_format: format::NEWEST,
             node: self.node.clone(),
@@ -142,7 +136,7 @@ impl StatusSources {
         Safeguards {
             has_heartbeat: watch.heartbeat.is_some(),
             compares_clock: !has_files || watch.heartbeat.is_some() || watch.clock_url.is_some(),
-            makes_backups: (!self.stores.has_cassandra()).then(|| config.backup.is_some()),
+            makes_backups: Some(config.backup.is_some()),
             last_backup_at: outlook.backups.as_ref().and_then(|it| it.latest_at).map(Timestamp::to_iso),
             certificate_until: ends.min().flatten().map(Timestamp::to_iso),
         }
@@ -251,7 +245,7 @@ fn work_kind_name(kind: &WorkKind) -> String {
 
 fn cluster_status(cluster: &Cluster) -> Store {
     match cluster.database() {
-        None => Store::default(),
+        None => Store { error: cluster.problem(), ..Store::default() },
         Some(Database::Cassandra(store)) => cassandra_status(&store),
         Some(Database::Postgres(store)) => {
             Store { error: store.problem(), primary: store.primary(), risk: store.risk(), ..Store::default() }
@@ -269,5 +263,13 @@ fn cassandra_status(store: &pd_store::cassandra::Store) -> Store {
         version: node.info.as_ref().map(|said| said.version.clone()),
         ahead_ms: node.info.as_ref().map(|said| said.ahead_ms),
     });
-    Store { margin: report.margin(), nodes: nodes.collect(), ..Store::default() }
+    let has_quorum = report.margin().is_none_or(|margin| margin >= 0);
+    let risk = store.risks(&report).next().map(|(node, risk)| format!("node {}: {risk}", node.address));
+    Store {
+        error: (!has_quorum).then(|| "too few nodes are reachable for a quorum".to_owned()),
+        risk,
+        margin: report.margin(),
+        nodes: nodes.collect(),
+        ..Store::default()
+    }
 }

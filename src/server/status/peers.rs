@@ -9,7 +9,7 @@ use pd_domain::notify::limits::CLOCK_SKEW_MAX;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::PeerSettings;
 use pd_store::shared::{self, Database, Presence};
-use pd_wire::status::{Process, ProcessReport};
+use pd_wire::status::{Health, Process, ProcessReport};
 use tokio::sync::{Notify, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -24,6 +24,8 @@ const PUBLISH_INTERVAL: Duration = Duration::from_secs(15);
 
 /// How often it reads those of the others.
 const READ_EVERY: Duration = Duration::from_secs(5);
+
+const EXIT_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A process whose last report is older is left out.
 const PEER_AGE_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -128,7 +130,7 @@ fn with_namesakes(
 /// `away_since` gets the time of the last report. `refresh` asks for a read ahead of schedule.
 pub(crate) async fn exchange_status(
     doors: Cluster,
-    me: watch::Receiver<Arc<Process>>,
+    mut me: watch::Receiver<Arc<Process>>,
     (publish, away_since): (watch::Sender<Arc<Vec<ProcessReport>>>, oneshot::Sender<Timestamp>),
     refresh: Arc<Notify>,
     clock: SharedClock,
@@ -136,35 +138,57 @@ pub(crate) async fn exchange_status(
 ) {
     let (started_at, mut away_since) = (clock.now(), Some(away_since));
     let mut told_at: Option<Duration> = None;
+    let mut was_ready = false;
     let mut presence: Option<Box<dyn Presence>> = None;
-    shutdown.run_until_cancelled(doors.opened()).await;
-    while !shutdown.is_cancelled() {
-        if let (None, Some(store)) = (&presence, doors.database()) {
-            presence = store.presence().await.ok();
-        }
-        if let Some(presence) = presence.as_deref() {
-            let (now, node) = (clock.monotonic(), me.borrow().node.clone());
-            // Before the row is overwritten, or another process with this name might never be seen.
-            read_reports(presence, &publish, &node, &clock).await;
-            if let Some((away_since, at)) = away_since.take().zip(silent_since(&publish.borrow(), started_at))
-            {
-                let _ = away_since.send(at);
+    let exchange = async {
+        doors.opened().await;
+        loop {
+            let is_ready = me.borrow().health.ready;
+            if let (None, Some(store)) = (&presence, doors.database()) {
+                presence = store.presence().await.ok();
             }
-            if told_at.is_none_or(|at| now.saturating_sub(at) >= PUBLISH_INTERVAL) {
-                told_at = Some(now);
-                let mut row = Process::clone(&me.borrow());
-                // Only the process itself shows its jobs.
-                row.jobs.clear();
-                let text = serde_json::to_string(&row).expect("numbers and strings");
-                if let Err(failure) =
-                    presence.report(&row.node, shared::ProcessReport { at: clock.now(), text }).await
-                {
-                    tracing::debug!(%failure, "cannot publish the status of this process");
-                }
+            if let Some(presence) = presence.as_deref() {
+                let (now, node) = (clock.monotonic(), me.borrow().node.clone());
+                // Before the row is overwritten, or another process with this name might never be seen.
                 read_reports(presence, &publish, &node, &clock).await;
+                if let Some((away_since, at)) =
+                    away_since.take().zip(silent_since(&publish.borrow(), started_at))
+                {
+                    let _ = away_since.send(at);
+                }
+                if is_ready != was_ready
+                    || told_at.is_none_or(|at| now.saturating_sub(at) >= PUBLISH_INTERVAL)
+                {
+                    told_at = Some(now);
+                    was_ready = is_ready;
+                    let row = Process::clone(&me.borrow());
+                    write_report(presence, row, clock.now()).await;
+                    read_reports(presence, &publish, &node, &clock).await;
+                }
+            }
+            let readiness_changed =
+                async { me.wait_for(|process| process.health.ready != is_ready).await.is_ok() };
+            tokio::select! {
+                _ = within(&*clock, READ_EVERY, refresh.notified()) => {}
+                true = readiness_changed => {}
             }
         }
-        shutdown.run_until_cancelled(within(&*clock, READ_EVERY, refresh.notified())).await;
+    };
+    shutdown.run_until_cancelled(exchange).await;
+    if let Some(presence) = presence.as_deref() {
+        // Without this report, the other servers would open an incident about a crash.
+        let health = Health { ready: false, why_not: Vec::new() };
+        let row = Process { health, accepts_events: false, has_exited: true, ..Process::clone(&me.borrow()) };
+        within(&*clock, EXIT_REPORT_TIMEOUT, write_report(presence, row, clock.now())).await;
+    }
+}
+
+async fn write_report(presence: &dyn Presence, mut row: Process, at: Timestamp) {
+    // Only the process itself shows its jobs.
+    row.jobs.clear();
+    let text = serde_json::to_string(&row).expect("numbers and strings");
+    if let Err(failure) = presence.report(&row.node, shared::ProcessReport { at, text }).await {
+        tracing::debug!(%failure, "cannot publish the status of this process");
     }
 }
 

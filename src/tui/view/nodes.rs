@@ -131,6 +131,7 @@ impl RowBuilder<'_> {
         let silent =
             status.processes.iter().any(|peer| peer.process.process == it.process && is_silent(peer, status));
         let (state, good) = match (silent, it.health.ready) {
+            _ if it.has_exited => ("stopped", false),
             (true, _) => ("silent", false),
             (_, true) => ("ready", true),
             (_, false) => ("not ready", false),

@@ -447,6 +447,8 @@ pub(super) fn routing_key() -> RoutingKey {
 fn ready_process() -> Process {
     Process {
         health: Health { ready: true, why_not: Vec::new() },
+        accepts_events: true,
+        has_exited: false,
         node: "a".to_owned(),
         ..Process::default()
     }

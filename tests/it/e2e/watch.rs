@@ -100,6 +100,8 @@ fn late_work_withholds_the_heartbeat_calls_for_help_and_leaves_an_incident() {
     world.rig.wait_until("the status says why no heartbeat is sent", TIMEOUT, || {
         world.job("heartbeat")["waits_for"].as_str().is_some_and(|why| why.contains("withheld"))
     });
+    world.rig.wait_until("the health check fails", TIMEOUT, || world.rig.get("/health").status == 503);
+    assert_eq!(world.rig.get("/health?check=intake").status, 200);
     let beats = world.beats.requests().len();
     std::thread::sleep(Duration::from_secs(4));
     assert_eq!(world.beats.requests().len(), beats, "a heartbeat was sent although nothing can be stored");
@@ -118,7 +120,9 @@ fn late_work_withholds_the_heartbeat_calls_for_help_and_leaves_an_incident() {
         "{:?}",
         world.own_incidents(late)
     );
-    assert_eq!((world.mail.mails().len(), world.hook.requests().len()), (1, 1), "alerted more than once");
+    assert_eq!(world.hook.wait_for(2, TIMEOUT)[1].json()["event"], "pd.recovered");
+    assert!(world.mail.wait_for(2, TIMEOUT)[1].subject().contains("pd has recovered"));
+    assert_eq!((world.mail.mails().len(), world.hook.requests().len()), (2, 2), "alerted more than once");
     assert_eq!(world.rig.term(), Some(0));
 }
 

@@ -220,14 +220,11 @@ impl Rig {
             assert!(founded, "{}", self.output());
         }
         let ready = poll(START_TIMEOUT, || self.try_get("/health").is_ok_and(|answer| answer.status == 200));
-        // On a shared store, a server is healthy before it has loaded its state.
-        let is_shared = self
-            .config
-            .as_deref()
-            .is_some_and(|it| it.contains("cassandra://") || it.contains("postgres://"));
+        // Releases before 0.4.0 report that they are ready while they are still loading.
+        let is_release = self.program != crate::program();
         let is_loading = |answer: Response| String::from_utf8_lossy(&answer.body).contains("is being read");
         let ready =
-            ready && (!is_shared || poll(START_TIMEOUT, || !self.try_get("/users").is_ok_and(is_loading)));
+            ready && (!is_release || poll(START_TIMEOUT, || !self.try_get("/users").is_ok_and(is_loading)));
         if ready { Ok(()) } else { Err(format!("never ready\n{}", self.output())) }
     }
 

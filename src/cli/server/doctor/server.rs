@@ -7,7 +7,7 @@ use pd_client::contexts::Prompting;
 use pd_client::{Client, Error, Request, Target, Timeouts};
 use pd_wire::rest::analysis::Check;
 use pd_wire::rest::user::User;
-use pd_wire::status::{Process, Provider, Safeguards, Stage, Status, Store};
+use pd_wire::status::{Process, ProcessReport, Provider, Safeguards, Stage, Status, Store};
 
 use super::Finding;
 use crate::error::{TOKEN_HINT, report};
@@ -21,6 +21,8 @@ const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_secs(2);
 const SLOW_ANSWER: Duration = Duration::from_secs(1);
 /// Older work is overdue, in seconds.
 const OVERDUE_SECONDS: f64 = 60.0;
+/// A server that has been down this long was probably removed on purpose.
+const REMOVED_AFTER: Duration = Duration::from_hours(24);
 /// Maximum number of findings of `pd check` that are repeated.
 const SHOWN: usize = 10;
 
@@ -186,13 +188,14 @@ fn status_findings(status: &Status) -> Vec<Finding> {
     let process = &status.process;
     let mut findings = Vec::new();
     if process.health.ready {
-        findings.push(Finding::ok("ready", format!("{} accepts events", process.node)));
+        findings.push(Finding::ok("ready", format!("{} can page", process.node)));
     }
     for reason in &process.health.why_not {
-        findings.push(Finding::fail("ready", reason, "events are refused until this is solved"));
+        findings.push(Finding::fail("ready", reason, "this server cannot page until this is fixed"));
     }
+    findings.extend(status.processes.iter().filter_map(|report| peer(report, status)));
     findings.extend(process.stages.iter().filter_map(stage));
-    if findings.iter().all(|finding| finding.what != "work") {
+    if process.health.ready && findings.iter().all(|finding| finding.what != "work") {
         findings.push(Finding::ok("work", "all stages are up to date"));
     }
     findings.extend(process.stores.iter().map(store));
@@ -222,6 +225,35 @@ fn status_findings(status: &Status) -> Vec<Finding> {
         findings.push(Finding::warn("hint", hint, "`pd status` has more"));
     }
     findings
+}
+
+/// A problem of another server.
+fn peer(report: &ProcessReport, status: &Status) -> Option<Finding> {
+    let Process { node, health, has_exited, .. } = &report.process;
+    if *node == status.process.node {
+        return None;
+    }
+    if !status.has_current_peers() {
+        return Some(Finding::warn(
+            "peer",
+            format!("the state of {node} is unknown"),
+            "restore the database connection",
+        ));
+    }
+    let advice = "start it again; a server that was removed is forgotten after 30 days";
+    if let Some(downtime) = report.downtime(status.time()) {
+        let problem = format!("{node} is down; it last reported at {}", report.told_at);
+        return Some(if downtime < REMOVED_AFTER {
+            Finding::fail("peer", problem, advice)
+        } else {
+            Finding::warn("peer", problem, advice)
+        });
+    }
+    if *has_exited {
+        return Some(Finding::warn("peer", format!("{node} was stopped at {}", report.told_at), advice));
+    }
+    let reason = health.why_not.first()?;
+    Some(Finding::fail("peer", format!("{node} cannot page: {reason}"), "check that server's log"))
 }
 
 fn safeguards(has: &Safeguards) -> Vec<Finding> {

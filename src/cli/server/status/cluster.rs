@@ -1,14 +1,8 @@
 //! Nodes and processes of a cluster in `pd status`.
 
-use std::time::Duration;
-
-use pd_base::time::Timestamp;
 use pd_wire::status::{ProcessReport, Status, Store};
 
 use crate::output::{TimeFormat, Tone, escape};
-
-/// A process reports four times a minute; one that has missed several reports is shown as silent.
-const SILENT: Duration = Duration::from_secs(60);
 
 /// Follows a store's line: how many nodes are up, and how many may still be lost. Empty for a file.
 pub(super) fn nodes_line(store: &Store) -> String {
@@ -40,15 +34,14 @@ pub(super) fn nodes_line(store: &Store) -> String {
 
 /// A process of the installation. `status` is that of the process that answered.
 pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &TimeFormat) -> String {
-    let ProcessReport { process, told_at: told } = report;
-    let (told_at, now) = (Timestamp::parse(told), Timestamp::parse(&status.now));
-    let is_silent = told_at.zip(now).is_some_and(|(told_at, now)| now.since(told_at) > SILENT);
-    let state = match (is_silent, process.health.ready) {
-        (true, _) => Tone::Bad.paint(&format!("silent since {}", moment.show(told))),
-        (_, true) => Tone::Good.paint("ready"),
-        (_, false) => Tone::Bad.paint("not ready"),
-    };
-    let this = if process.process == status.process.process { " (this one)" } else { "" };
+    let is_this = report.process.process == status.process.process;
+    // The stored report of the responding server can be older than its response.
+    let process = if is_this { &status.process } else { &report.process };
+    if !is_this && let Some(state) = absent_state(report, status, moment) {
+        return format!("process {}: {state}; pd {}\n", escape(&process.node), escape(&process.version));
+    }
+    let state = if process.health.ready { Tone::Good.paint("ready") } else { Tone::Bad.paint("not ready") };
+    let this = if is_this { " (this one)" } else { "" };
     let mut out = format!(
         "process {}{this}: {state}; pd {}, up since {}\n",
         escape(&process.node),
@@ -70,8 +63,22 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &Ti
         let replica = stage.replica_age_seconds.map_or(String::new(), |age| format!(", as of {age:.1}s ago"));
         out += &format!("  {name} at {}{replica}: {does}{oldest}\n", stage.position);
     }
-    for reason in process.health.why_not.iter().chain(&process.hints) {
-        out += &format!("  {}\n", Tone::Warning.paint(&escape(reason)));
+    if !is_this {
+        for reason in process.health.why_not.iter().chain(&process.hints) {
+            out += &format!("  {}\n", Tone::Warning.paint(&escape(reason)));
+        }
     }
     out
+}
+
+/// The state of another server whose last report no longer describes it.
+fn absent_state(report: &ProcessReport, status: &Status, moment: &TimeFormat) -> Option<String> {
+    let last_seen = moment.show(&report.told_at);
+    if !status.has_current_peers() {
+        Some(Tone::Warning.paint(&format!("unknown, last seen {last_seen}")))
+    } else if report.process.has_exited {
+        Some(Tone::Warning.paint(&format!("stopped {last_seen}")))
+    } else {
+        report.downtime(status.time()).map(|_| Tone::Bad.paint(&format!("silent since {last_seen}")))
+    }
 }

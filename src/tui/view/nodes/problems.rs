@@ -1,14 +1,8 @@
 //! Problems of the installation, the worst first.
 
-use std::time::Duration;
-
-use pd_base::time::Timestamp;
 use pd_wire::status::{OVERDUE_SECONDS, Process, ProcessReport, Status, Store};
 
 use crate::text::fine_span;
-
-/// A process reports its status four times a minute; one that has missed several reports is silent.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Problem {
@@ -19,8 +13,7 @@ pub(super) struct Problem {
 
 /// Whether a process has not reported its status for long.
 pub(super) fn is_silent(peer: &ProcessReport, status: &Status) -> bool {
-    let times = Timestamp::parse(&peer.told_at).zip(Timestamp::parse(&status.now));
-    times.is_some_and(|(told_at, now)| now.since(told_at) > SILENCE_MAX)
+    peer.downtime(status.time()).is_some()
 }
 
 /// How many more nodes may fail, in words.
