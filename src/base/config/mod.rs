@@ -11,7 +11,7 @@ mod suggest;
 mod value;
 
 pub use paths::BaseDirs;
-pub use postgres::{Postgres, PostgresUrl, Replication, SslMode};
+pub use postgres::{ChannelBinding, Postgres, PostgresUrl, Replication, SslMode, TlsVerify};
 pub use problem::{Error, Problem};
 pub use section::{Reader, Section};
 pub use store::{Cassandra, CassandraUrl, CommitlogSync, StoreUrl, Stores, TlsFiles, stores};

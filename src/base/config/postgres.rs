@@ -3,25 +3,63 @@
 use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::time::Duration;
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use super::section::Section;
-use super::store::{TlsFiles, format_hosts, is_identifier, is_name, parse_hosts, tls_files};
+use super::store::{TlsFiles, format_hosts, is_identifier, parse_hosts, tls_files};
 use super::value::path;
 
 const PORT: u16 = 5432;
 /// Of the role and of the schema.
 const DEFAULT_NAME: &str = "pd";
 
+/// The characters that are percent-encoded when a URL is printed.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
+const NO_PASSWORD: &str =
+    "the store's password goes into `password_file` of [store.postgres], never into its address";
+
 /// `postgres://user@host[:port],host,…/database?schema=pd&sslmode=disable`. Without a password, because it is printed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PostgresUrl {
     pub user: String,
-    /// Those that may be the primary; never empty.
+    /// Those that may be the primary; never empty. A name that starts with `/` is the directory of a Unix socket.
     pub hosts: Vec<(String, u16)>,
     pub database: String,
     /// Needs no escaping in a statement.
     pub schema: String,
     pub ssl_mode: Option<SslMode>,
+    /// `sslrootcert=system`: trust the system's CAs, even if `ca` is configured.
+    pub uses_system_roots: bool,
+    pub channel_binding: ChannelBinding,
+    pub connect_timeout: Option<Duration>,
+    pub application_name: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, strum::Display, strum::EnumString)]
+#[strum(serialize_all = "lowercase")]
+pub enum ChannelBinding {
+    Disable,
+    #[default]
+    Prefer,
+    Require,
+}
+
+/// How much of the database's TLS certificate is checked.
+///
+/// This is not taken from `sslmode`, because `require` and `verify-ca` have always meant a full check here.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, strum::EnumString)]
+#[strum(serialize_all = "lowercase", ascii_case_insensitive)]
+pub enum TlsVerify {
+    /// The issuer and the host name.
+    #[default]
+    Full,
+    /// Only the issuer.
+    Ca,
+    /// Nothing: the connection is encrypted, but the database is not authenticated.
+    None,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, strum::Display)]
@@ -38,7 +76,10 @@ pub struct Postgres {
     pub password_file: Option<PathBuf>,
     /// Without `ca`, the system's authorities are trusted.
     pub tls: TlsFiles,
+    pub tls_verify: TlsVerify,
     pub replication: Replication,
+    /// Set by `pd serve --init`, not by the configuration file.
+    pub creates_tables: bool,
 }
 
 /// How the operator says that the database is replicated: SQL cannot show all of it.
@@ -61,57 +102,115 @@ pub(super) fn postgres(section: &mut Section<'_, '_>) -> Postgres {
         text.parse()
             .map_err(|_| "expected \"standby\" (a synchronous one), \"storage\" or \"none\"".to_owned())
     });
+    let tls_verify = section.text("tls_verify", |text| {
+        text.parse().map_err(|_| "expected \"full\", \"ca\" or \"none\"".to_owned())
+    });
     section.finish();
-    Postgres { password_file, tls, replication: replication.unwrap_or_default() }
+    // Anyone can get a certificate from a public CA, so checking only the issuer would prove nothing.
+    if tls_verify == Some(TlsVerify::Ca) && !section.has("ca") {
+        section.report_key(
+            "tls_verify",
+            "tls_verify = \"ca\" needs `ca`",
+            "set `ca` to the PEM file of the database's CA",
+        );
+    }
+    Postgres {
+        password_file,
+        tls,
+        tls_verify: tls_verify.unwrap_or_default(),
+        replication: replication.unwrap_or_default(),
+        creates_tables: false,
+    }
 }
 
 impl PostgresUrl {
     /// Reads what follows the scheme.
     pub(super) fn parse(rest: &str) -> Result<Self, String> {
         const EXPECTED: &str = "expected \"postgres://USER@HOST[:PORT],HOST/DATABASE\"";
-        const NO_PASSWORD: &str =
-            "the store's password goes into `password_file` of [store.postgres], never into its address";
         let (user, rest) = rest.rsplit_once('@').unwrap_or((DEFAULT_NAME, rest));
         if user.contains([':', '=']) {
             return Err(NO_PASSWORD.to_owned());
         }
-        let (hosts, path) = rest.split_once('/').ok_or(EXPECTED)?;
+        let (authority, path) = rest.split_once('/').ok_or(EXPECTED)?;
         let (database, query) = path.split_once('?').unwrap_or((path, ""));
-        if !is_name(user) || !is_name(database) {
-            return Err(EXPECTED.to_owned());
-        }
         let mut url = Self {
-            user: user.to_owned(),
-            hosts: parse_hosts(hosts, PORT).ok_or(EXPECTED)?,
-            database: database.to_owned(),
+            user: decode(user).ok_or(EXPECTED)?,
+            hosts: Vec::new(),
+            database: decode(database).ok_or(EXPECTED)?,
             schema: DEFAULT_NAME.to_owned(),
             ssl_mode: None,
+            uses_system_roots: false,
+            channel_binding: ChannelBinding::default(),
+            connect_timeout: None,
+            application_name: None,
         };
+        let mut hosts = decode(authority);
+        let mut port = PORT;
         for option in query.split('&').filter(|option| !option.is_empty()) {
-            match option.split_once('=').unwrap_or((option, "")) {
-                ("schema", name) if is_identifier(name) => name.clone_into(&mut url.schema),
-                ("schema", _) => Err("expected a schema of 1 to 48 of a-z, 0-9 and `_`, a letter first")?,
-                ("sslmode", "disable") => url.ssl_mode = Some(SslMode::Disable),
-                ("sslmode", "require" | "verify-ca" | "verify-full") => {
-                    url.ssl_mode = Some(SslMode::VerifyFull)
-                }
-                ("sslmode", _) => {
-                    Err("expected `sslmode=verify-full` or `sslmode=disable`: TLS is never left to chance")?
-                }
-                ("password", _) => Err(NO_PASSWORD)?,
-                ("sslrootcert" | "sslcert" | "sslkey", _) => {
-                    Err("these files go into `ca`, `cert` and `key` of [store.postgres]")?;
-                }
-                _ => Err("after the question mark, expected only `schema=` and `sslmode=`")?,
+            let (name, value) = option.split_once('=').unwrap_or((option, ""));
+            let value = decode(value).ok_or("expected NAME=VALUE for each URL parameter")?;
+            match name {
+                "host" => hosts = Some(value),
+                "port" => port = parse_port(&value).ok_or("expected a `port` from 1 to 65535")?,
+                _ => url.set_option(name, value)?,
             }
         }
+        for host in hosts.ok_or(EXPECTED)?.split(',') {
+            url.hosts.push(parse_host(host, port).ok_or(EXPECTED)?);
+        }
+        if url.uses_system_roots && *url.ssl_mode.get_or_insert(SslMode::VerifyFull) == SslMode::Disable {
+            return Err("`sslrootcert=system` conflicts with `sslmode=disable`: remove one".to_owned());
+        }
         Ok(url)
+    }
+
+    fn set_option(&mut self, name: &str, value: String) -> Result<(), &'static str> {
+        match (name, value.as_str()) {
+            ("schema", schema) if is_identifier(schema) => self.schema = value,
+            ("schema", _) => return Err("expected a schema of 1 to 48 of a-z, 0-9 and `_`, a letter first"),
+            ("sslmode", "disable") => self.ssl_mode = Some(SslMode::Disable),
+            ("sslmode", "require" | "verify-ca" | "verify-full") => self.ssl_mode = Some(SslMode::VerifyFull),
+            ("sslmode", _) => {
+                return Err("expected `sslmode=verify-full` or `disable`: pd never falls back to plaintext");
+            }
+            ("sslrootcert", "system") => self.uses_system_roots = true,
+            ("sslrootcert" | "sslcert" | "sslkey", _) => {
+                return Err("these files go into `ca`, `cert` and `key` of [store.postgres]");
+            }
+            ("channel_binding", mode) => {
+                self.channel_binding =
+                    mode.parse().map_err(|_| "expected `channel_binding=require`, `prefer` or `disable`")?;
+            }
+            // pd always looks for the primary.
+            ("target_session_attrs", "any" | "read-write" | "primary") => {}
+            ("target_session_attrs", _) => {
+                return Err("pd needs the primary: use `target_session_attrs=read-write`");
+            }
+            // For libpq, 0 means no limit. Here the default applies, because a failover depends on it.
+            ("connect_timeout", "0") => self.connect_timeout = None,
+            ("connect_timeout", seconds) => {
+                let seconds: u16 = seconds.parse().map_err(|_| "expected `connect_timeout` in seconds")?;
+                self.connect_timeout = Some(Duration::from_secs(seconds.into()));
+            }
+            ("application_name", _) => self.application_name = Some(value),
+            ("user", _) => self.user = value,
+            ("password", _) => return Err(NO_PASSWORD),
+            _ => {
+                return Err(
+                    "unknown URL parameter: expected schema, sslmode, sslrootcert, channel_binding, \
+                            target_session_attrs, connect_timeout, application_name, host, port or user",
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Unless `sslmode` says, only connections within this machine go without TLS, and only if no files for it are named.
     pub fn uses_tls(&self, files: &TlsFiles) -> bool {
         let is_local = |(host, _): &(String, u16)| {
-            host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+            host.starts_with('/')
+                || host == "localhost"
+                || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
         };
         match self.ssl_mode {
             Some(mode) => mode == SslMode::VerifyFull,
@@ -125,12 +224,56 @@ impl PostgresUrl {
     }
 }
 
+/// `None` if the text is empty or not printable.
+fn decode(text: &str) -> Option<String> {
+    let decoded = percent_decode_str(text).decode_utf8().ok()?;
+    (!decoded.is_empty() && !decoded.contains(char::is_control)).then(|| decoded.into_owned())
+}
+
+fn encode(text: &str) -> String {
+    utf8_percent_encode(text, ESCAPED).to_string()
+}
+
+fn parse_port(text: &str) -> Option<u16> {
+    text.parse().ok().filter(|port| *port > 0)
+}
+
+fn parse_host(text: &str, default_port: u16) -> Option<(String, u16)> {
+    if !text.starts_with('/') {
+        return parse_hosts(text, default_port)?.pop();
+    }
+    // Cloud SQL's socket directories contain colons, so only a number counts as a port.
+    let with_port = text.rsplit_once(':').and_then(|(directory, port)| Some((directory, parse_port(port)?)));
+    let (directory, port) = with_port.unwrap_or((text, default_port));
+    Some((directory.to_owned(), port))
+}
+
 impl fmt::Display for PostgresUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "postgres://{}@{}/{}", self.user, format_hosts(&self.hosts, PORT), self.database)?;
-        let schema = (self.schema != DEFAULT_NAME).then(|| format!("schema={}", self.schema));
-        let options = schema.into_iter().chain(self.ssl_mode.map(|mode| format!("sslmode={mode}")));
-        options.zip(["?", "&"]).try_for_each(|(option, separator)| write!(f, "{separator}{option}"))
+        let mut hosts = self.hosts.clone();
+        for (host, _) in hosts.iter_mut().filter(|(host, _)| host.starts_with('/')) {
+            *host = encode(host);
+        }
+        write!(
+            f,
+            "postgres://{}@{}/{}",
+            encode(&self.user),
+            format_hosts(&hosts, PORT),
+            encode(&self.database)
+        )?;
+        let options = [
+            (self.schema != DEFAULT_NAME).then(|| format!("schema={}", self.schema)),
+            self.ssl_mode.map(|mode| format!("sslmode={mode}")),
+            self.uses_system_roots.then(|| "sslrootcert=system".to_owned()),
+            (self.channel_binding != ChannelBinding::Prefer)
+                .then(|| format!("channel_binding={}", self.channel_binding)),
+            self.connect_timeout.map(|timeout| format!("connect_timeout={}", timeout.as_secs())),
+            self.application_name.as_ref().map(|name| format!("application_name={}", encode(name))),
+        ];
+        for (index, option) in options.iter().flatten().enumerate() {
+            write!(f, "{}{option}", if index == 0 { '?' } else { '&' })?;
+        }
+        Ok(())
     }
 }
 

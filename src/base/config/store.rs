@@ -289,6 +289,15 @@ mod tests {
     fn addresses_of_stores() {
         for (text, printed) in [
             ("sqlite:pd.db", None),
+            ("postgres://pd@azure@a/pd", Some("postgres://pd%40azure@a/pd")),
+            ("postgres://pd%40azure@%2Frun%2Fpg:5433/pd", None),
+            ("postgres:///pd?host=/cloudsql/a:b&user=ops", Some("postgres://ops@%2Fcloudsql%2Fa%3Ab/pd")),
+            ("postgres://a/pd?target_session_attrs=read-write&port=6432", Some("postgres://pd@a:6432/pd")),
+            ("postgres://pd@a/pd?channel_binding=require&connect_timeout=9&application_name=pd%201", None),
+            (
+                "postgres://a/pd?sslrootcert=system",
+                Some("postgres://pd@a/pd?sslmode=verify-full&sslrootcert=system"),
+            ),
             ("cassandra://a/pd", None),
             ("cassandra://a,b:9043,10.0.0.1/pd?dc=dc1", None),
             ("cassandra://[::1],[::2]:9043/pd_2?dc=eu-west", None),
@@ -308,6 +317,10 @@ mod tests {
             ("postgres://a/pd?sslmode=prefer", "verify-full"),
             ("postgres://a/pd?schema=a;b", "schema"),
             ("postgres://a", "DATABASE"),
+            ("postgres:///pd", "HOST"),
+            ("postgres://a/pd?target_session_attrs=standby", "primary"),
+            ("postgres://a/pd?sslrootcert=system&sslmode=disable", "conflicts"),
+            ("postgres://a/pd?channel_binding=yes", "`prefer`"),
             ("cassandra://pd:secret@a/pd", "password_file"),
             ("cassandra://a", "KEYSPACE"),
             ("cassandra://a,/pd", "HOST"),

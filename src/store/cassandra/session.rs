@@ -1,10 +1,12 @@
 //! The driver's session, configured as a store needs it.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use pd_base::config::{Cassandra, CassandraUrl};
+use pd_base::config::{Cassandra, CassandraUrl, TlsVerify};
+use scylla::authentication::{AuthenticatorProvider, AuthenticatorSession, PlainTextAuthenticator};
 use scylla::client::PoolSize;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
@@ -60,13 +62,41 @@ pub fn connect(access: &Access) -> BoxFuture<'_, Result<Session, OpenError>> {
             .fetch_full_schema_metadata(false)
             .tls_context(tls(&access.cassandra)?);
         if let Some((user, file)) = &access.cassandra.login {
-            builder = builder.user(user, credentials::password(file)?);
+            credentials::password(file)?;
+            let login = Login { user: user.clone(), password_file: file.clone() };
+            builder = builder.authenticator_provider(Arc::new(login));
         }
         builder
             .build()
             .await
             .map_err(|error| OpenError::Unreachable { store: url.to_string(), reason: error.to_string() })
     })
+}
+
+/// Reads the password for each new connection.
+struct Login {
+    user: String,
+    password_file: PathBuf,
+}
+
+/// The first message of a login, and the handler for the rest.
+type LoginStart = (Option<Vec<u8>>, Box<dyn AuthenticatorSession>);
+
+impl AuthenticatorProvider for Login {
+    fn start_authentication_session<'login, 'name, 'future>(
+        &'login self,
+        name: &'name str,
+    ) -> BoxFuture<'future, Result<LoginStart, String>>
+    where
+        'login: 'future,
+        'name: 'future,
+        Self: 'future,
+    {
+        Box::pin(async move {
+            let password = credentials::password(&self.password_file).map_err(|error| error.to_string())?;
+            PlainTextAuthenticator::new(self.user.clone(), password).start_authentication_session(name).await
+        })
+    }
 }
 
 /// The driver neither retries nor hedges: one layer does, and it has a budget.
@@ -82,7 +112,12 @@ fn profile(datacenter: Option<&str>) -> ExecutionProfile {
 }
 
 fn tls(cassandra: &Cassandra) -> Result<Option<Arc<rustls::ClientConfig>>, FileError> {
-    cassandra.tls.ca.as_ref().map(|_| credentials::tls(&cassandra.tls).map(Arc::new)).transpose()
+    cassandra
+        .tls
+        .ca
+        .as_ref()
+        .map(|_| credentials::tls(&cassandra.tls, TlsVerify::Full).map(Arc::new))
+        .transpose()
 }
 
 #[cfg(test)]

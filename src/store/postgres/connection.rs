@@ -11,9 +11,9 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::{OptionFuture, join_all, join3};
 use pd_base::clock::{SharedClock, within};
-use pd_base::config::{Postgres, PostgresUrl};
+use pd_base::config::{ChannelBinding, Postgres, PostgresUrl, TlsFiles, TlsVerify};
 use pd_base::mutants::{self, Mutant};
-use tokio_postgres::config::{SslMode, TargetSessionAttrs};
+use tokio_postgres::config::{ChannelBinding as Binding, SslMode, TargetSessionAttrs};
 use tokio_postgres::error::Severity;
 use tokio_postgres::tls::MakeTlsConnect;
 use tokio_postgres::{AsyncMessage, Client, Config, Row, Socket};
@@ -24,7 +24,7 @@ use super::statement::Statement;
 use crate::journal::FailureKind::{NotDone, Unknown};
 use crate::shared::{FileError, credentials};
 
-/// Time limit for connecting, with the name, TLS and the password.
+/// Default time limit for connecting, with the name, TLS and the password.
 const CONNECT_MAX: Duration = Duration::from_secs(4);
 /// Time limit for a transaction. Nothing else notices a frozen server: its kernel still answers.
 pub(super) const TRANSACTION_MAX: Duration = Duration::from_secs(5);
@@ -62,8 +62,10 @@ pub(super) struct Connector {
 
 impl Connector {
     pub(super) fn new(access: Access, clock: SharedClock) -> Result<Self, FileError> {
-        let tls = if access.url.uses_tls(&access.settings.tls) {
-            credentials::tls(&access.settings.tls)?
+        let tls = if access.url.uses_system_roots {
+            credentials::tls(&TlsFiles { ca: None, ..access.settings.tls.clone() }, TlsVerify::Full)?
+        } else if access.url.uses_tls(&access.settings.tls) {
+            credentials::tls(&access.settings.tls, access.settings.tls_verify)?
         } else {
             rustls::ClientConfig::builder()
                 .with_root_certificates(rustls::RootCertStore::empty())
@@ -84,16 +86,25 @@ impl Connector {
         let Access { url, settings } = &self.access;
         let (name, port) = &url.hosts[host];
         let mut config = Config::new();
-        config.host(name).port(*port).user(&url.user).dbname(&url.database).application_name("pd");
+        config.host(name).port(*port).user(&url.user).dbname(&url.database);
+        config.application_name(url.application_name.as_deref().unwrap_or("pd"));
+        config.channel_binding(match url.channel_binding {
+            ChannelBinding::Disable => Binding::Disable,
+            ChannelBinding::Prefer => Binding::Prefer,
+            ChannelBinding::Require => Binding::Require,
+        });
         config.target_session_attrs(target);
-        config.ssl_mode(if url.uses_tls(&settings.tls) { SslMode::Require } else { SslMode::Disable });
+        // PostgreSQL does not offer TLS on a Unix socket.
+        let uses_tls = url.uses_tls(&settings.tls) && !name.starts_with('/');
+        config.ssl_mode(if uses_tls { SslMode::Require } else { SslMode::Disable });
         if let Some(file) = &settings.password_file {
             let unreadable = |error: FileError| Failure::new(error.to_string(), NotDone, Cause::Disconnected);
             config.password(credentials::password(file).map_err(unreadable)?);
         }
-        let connected = within(&*self.clock, CONNECT_MAX, config.connect(self.tls.clone())).await;
+        let timeout = url.connect_timeout.unwrap_or(CONNECT_MAX);
+        let connected = within(&*self.clock, timeout, config.connect(self.tls.clone())).await;
         let silent =
-            || Failure::new(format!("no answer within {} s", CONNECT_MAX.as_secs()), NotDone, Cause::Stalled);
+            || Failure::new(format!("no answer within {} s", timeout.as_secs()), NotDone, Cause::Stalled);
         let (client, socket) = connected.ok_or_else(silent)?.map_err(|error| Failure::of(&error, NotDone))?;
         let (clock, begin) = (Arc::clone(&self.clock), Arc::clone(&self.begin));
         let mut connection = Connection { client, driver: Box::new(socket), clock, begin };

@@ -48,8 +48,11 @@ impl Failure {
 
     pub(super) fn of(error: &tokio_postgres::Error, kind: FailureKind) -> Self {
         let Some(answer) = error.as_db_error() else {
-            let reason =
+            let mut reason =
                 error.source().map_or_else(|| error.to_string(), |source| format!("{error}: {source}"));
+            if reason.contains("invalid peer certificate") {
+                reason += " (check `ca` in [store.postgres], or relax the check with `tls_verify`)";
+            }
             return Self::new(reason, kind, Cause::Disconnected);
         };
         let cause = match answer.code().clone() {

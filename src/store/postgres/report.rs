@@ -60,11 +60,12 @@ impl Report {
     }
 
     /// Why no server of `pd` starts on it.
-    pub fn refusal(&self) -> Option<String> {
+    pub fn refusal(&self, declared: Replication) -> Option<String> {
         if self.version < VERSION_MIN {
             return Some(format!("it is PostgreSQL {}, and pd needs 15 or later", self.release()));
         }
-        (!self.fsync)
+        // Some providers, such as Neon, make commits durable in their own storage layer.
+        (!self.fsync && declared != Replication::Storage)
             .then(|| "`fsync` is off, so a power failure loses accepted events: turn it on".to_owned())
     }
 
@@ -76,12 +77,17 @@ impl Report {
              `synchronous_standby_names`, or declare another `replication` in [store.postgres]"
                 .to_owned()
         };
-        self.refusal().or_else(|| is_alone.then(alone))
+        self.refusal(declared).or_else(|| is_alone.then(alone))
     }
 
     /// What could be better.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
+        if !self.fsync {
+            warnings.push(
+                "`fsync` is off: that is safe only if the storage layer makes commits durable".to_owned(),
+            );
+        }
         if !self.full_page_writes {
             warnings.push(
                 "`full_page_writes` is off: that is safe only on storage that never tears a page".to_owned(),
@@ -133,6 +139,7 @@ mod tests {
             (alone.clone(), Replication::Standby, Some("no synchronous standby")),
             (alone.clone(), Replication::Storage, None),
             (alone.clone(), Replication::None, None),
+            (Report { fsync: false, ..alone.clone() }, Replication::Storage, None),
             (Report { fsync: false, ..alone }, Replication::None, Some("fsync")),
             (Report { version: 140_012, ..paired }, Replication::Standby, Some("14.12")),
         ] {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
+use pd_base::config::Replication;
 use pd_base::ids::SharedIds;
 use pd_base::latency_window::LatencyWindow;
 use pd_base::mutex::Mutex;
@@ -109,7 +110,11 @@ impl Store {
             *self.moment.lock().await = Some(connection);
         }
         self.probe().await?;
-        let refusal = self.report().refusal().filter(|_| self.purpose != Purpose::Reading);
+        let declared = self.primary.connector.access.settings.replication;
+        if self.purpose == Purpose::Serving && declared == Replication::Storage && !self.report().fsync {
+            tracing::warn!("`fsync` is off in PostgreSQL; relying on its storage layer, as configured");
+        }
+        let refusal = self.report().refusal(declared).filter(|_| self.purpose != Purpose::Reading);
         refusal.map_or(Ok(()), |reason| Err(Failure::new(reason, NotDone, Cause::Refused)))
     }
 

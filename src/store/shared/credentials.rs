@@ -1,11 +1,22 @@
-//! Reads the password and the certificates with which a database is reached.
+//! Reads the password and the certificates for a database. The files are read again for each new connection, so they
+//! can be rotated while the server runs.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use pd_base::config::TlsFiles;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, RootCertStore};
+use pd_base::config::{TlsFiles, TlsVerify};
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{
+    ResolvesClientCert, Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name,
+};
+use rustls::crypto::{
+    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
+};
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::sign::CertifiedKey;
+use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use rustls_platform_verifier::BuilderVerifierExt as _;
 
 /// A file that the configuration names cannot be used.
@@ -25,24 +36,131 @@ pub(crate) fn password(path: &Path) -> Result<String, FileError> {
     Ok(text.trim().to_owned())
 }
 
-/// Trusts `ca`, or else the system's authorities.
-pub(crate) fn tls(files: &TlsFiles) -> Result<ClientConfig, FileError> {
-    let config = match &files.ca {
-        Some(ca) => {
-            let mut roots = RootCertStore::empty();
-            for certificate in certificates(ca)? {
-                roots.add(certificate).map_err(|error| file_error(ca, error))?;
-            }
-            ClientConfig::builder().with_root_certificates(roots)
+/// Trusts `ca`, or else the system's CAs. Fails if a file cannot be used now.
+pub(crate) fn tls(files: &TlsFiles, verify: TlsVerify) -> Result<ClientConfig, FileError> {
+    let builder = ClientConfig::builder();
+    let provider = Arc::clone(builder.crypto_provider());
+    let verifier =
+        |trust| Arc::new(Verifier { trust, algorithms: provider.signature_verification_algorithms });
+    let builder = match (&files.ca, verify) {
+        (_, TlsVerify::None) => builder.dangerous().with_custom_certificate_verifier(verifier(Trust::Anyone)),
+        (Some(ca), TlsVerify::Full | TlsVerify::Ca) => {
+            roots(ca)?;
+            let trust = Trust::CaFile { path: ca.clone(), checks_name: verify == TlsVerify::Full };
+            builder.dangerous().with_custom_certificate_verifier(verifier(trust))
         }
-        None => ClientConfig::builder()
+        (None, TlsVerify::Full | TlsVerify::Ca) => builder
             .with_platform_verifier()
             .map_err(|error| file_error(Path::new("the system's certificates"), error))?,
     };
-    let Some((cert, key)) = &files.identity else { return Ok(config.with_no_client_auth()) };
-    let chain = certificates(cert)?;
-    let private = PrivateKeyDer::from_pem_file(key).map_err(|error| file_error(key, error))?;
-    config.with_client_auth_cert(chain, private).map_err(|error| file_error(cert, error))
+    let mut config = match files.identity.clone() {
+        None => builder.with_no_client_auth(),
+        Some((cert, key)) => {
+            let identity = Identity { cert, key, provider };
+            identity.load()?;
+            builder.with_client_cert_resolver(Arc::new(identity))
+        }
+    };
+    // A resumed session would skip the certificates on both sides.
+    config.resumption = Resumption::disabled();
+    Ok(config)
+}
+
+#[derive(Debug)]
+enum Trust {
+    CaFile { path: PathBuf, checks_name: bool },
+    Anyone,
+}
+
+#[derive(Debug)]
+struct Verifier {
+    trust: Trust,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        if let Trust::CaFile { path, checks_name } = &self.trust {
+            let roots = roots(path).map_err(|error| rustls::Error::General(error.to_string()))?;
+            let certificate = ParsedCertificate::try_from(certificate)?;
+            verify_server_cert_signed_by_trust_anchor(
+                &certificate,
+                &roots,
+                intermediates,
+                now,
+                self.algorithms.all,
+            )?;
+            if *checks_name {
+                verify_server_name(&certificate, name)?;
+            }
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
+
+/// The client certificate.
+#[derive(Debug)]
+struct Identity {
+    cert: PathBuf,
+    key: PathBuf,
+    provider: Arc<CryptoProvider>,
+}
+
+impl Identity {
+    fn load(&self) -> Result<CertifiedKey, FileError> {
+        let chain = certificates(&self.cert)?;
+        let key = PrivateKeyDer::from_pem_file(&self.key).map_err(|error| file_error(&self.key, error))?;
+        CertifiedKey::from_der(chain, key, &self.provider).map_err(|error| file_error(&self.cert, error))
+    }
+}
+
+impl ResolvesClientCert for Identity {
+    fn resolve(&self, _issuers: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        let loaded =
+            self.load().inspect_err(|error| tracing::warn!(%error, "cannot load the client certificate"));
+        loaded.ok().map(Arc::new)
+    }
+
+    fn has_certs(&self) -> bool {
+        true
+    }
+}
+
+fn roots(ca: &Path) -> Result<RootCertStore, FileError> {
+    let mut roots = RootCertStore::empty();
+    for certificate in certificates(ca)? {
+        roots.add(certificate).map_err(|error| file_error(ca, error))?;
+    }
+    Ok(roots)
 }
 
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, FileError> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
-use pd_base::config::{StoreUrl, Stores};
+use pd_base::config::{StoreUrl, Stores, TlsVerify};
 use pd_base::ids::SharedIds;
 
 use super::archive::{ArchiveTables, SharedArchive};
@@ -49,22 +49,27 @@ impl OpenError {
 /// Reads the passwords and certificates that these stores need, as a connection would.
 pub fn check_files(stores: &Stores) -> Result<(), FileError> {
     for (_, url) in stores.all() {
-        let (password, tls) = match url {
+        let (password, tls, verify) = match url {
             StoreUrl::Sqlite(_) => continue,
             StoreUrl::Cassandra(_) => {
                 let settings = &stores.cassandra;
                 (
                     settings.login.as_ref().map(|(_, file)| file),
                     settings.tls.ca.as_ref().map(|_| &settings.tls),
+                    TlsVerify::Full,
                 )
             }
             StoreUrl::Postgres(url) => {
                 let settings = &stores.postgres;
-                (settings.password_file.as_ref(), url.uses_tls(&settings.tls).then_some(&settings.tls))
+                (
+                    settings.password_file.as_ref(),
+                    url.uses_tls(&settings.tls).then_some(&settings.tls),
+                    settings.tls_verify,
+                )
             }
         };
         password.map(|file| credentials::password(file)).transpose()?;
-        tls.map(credentials::tls).transpose()?;
+        tls.map(|files| credentials::tls(files, verify)).transpose()?;
     }
     Ok(())
 }
@@ -87,6 +92,9 @@ impl Database {
                 }
                 StoreUrl::Postgres(url) => {
                     let access = postgres::Access { url: url.clone(), settings: stores.postgres.clone() };
+                    if access.settings.creates_tables && purpose == postgres::Purpose::Serving {
+                        postgres::init(access.clone(), Arc::clone(&clock)).await?;
+                    }
                     Ok(Self::Postgres(postgres::Store::open(access, purpose, clock, ids).await?))
                 }
             }

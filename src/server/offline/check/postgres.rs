@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pd_base::clock::{SharedClock, SystemClock};
-use pd_base::config::{Postgres, PostgresUrl, Replication};
+use pd_base::config::{Postgres, PostgresUrl, Replication, TlsVerify};
 use pd_base::ids::SystemIds;
 use pd_store::postgres::{Access, HostState, OpenError, Purpose, Store, examine};
 use pd_store::shared::Database;
@@ -43,6 +43,14 @@ pub(super) async fn check(found: &mut StoreChecks, url: &PostgresUrl, settings: 
         let result =
             "with one standby, commits stop when that is away, until somebody lets the primary go on alone";
         found.add("margin", CheckStatus::Warning, result, json!({}));
+    }
+    if settings.tls_verify == TlsVerify::None {
+        found.add(
+            "tls",
+            CheckStatus::Warning,
+            "tls_verify = \"none\": the database's identity is not checked",
+            json!({}),
+        );
     }
     for warning in report.warnings() {
         found.add("settings", CheckStatus::Warning, warning, json!({}));
