@@ -6,8 +6,9 @@ use tracing_subscriber::EnvFilter;
 
 /// Logs to stderr: `PD_LOG` is the filter, as `RUST_LOG` elsewhere; JSON if `PD_LOG_FORMAT=json`.
 pub(super) fn init_logging() {
-    let filter =
-        EnvFilter::try_from_env("PD_LOG").unwrap_or_else(|_| EnvFilter::new("info,rusqlite_migration=warn"));
+    // The Cassandra driver logs each failed request. The server reports an outage itself, once.
+    let filter = EnvFilter::try_from_env("PD_LOG")
+        .unwrap_or_else(|_| EnvFilter::new("info,rusqlite_migration=warn,scylla=off"));
     let json = std::env::var("PD_LOG_FORMAT").is_ok_and(|format| format == "json");
     let colour =
         io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());

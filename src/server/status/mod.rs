@@ -195,6 +195,12 @@ impl StatusSources {
         while !self.shutdown.is_cancelled() {
             let now = self.process_status();
             publish.send_if_modified(|told| {
+                if told.health.ready != now.health.ready {
+                    match now.health.why_not.first() {
+                        Some(reason) => tracing::error!(reason, "this server cannot page"),
+                        None => tracing::info!("ready to page"),
+                    }
+                }
                 let new = **told != now;
                 if new {
                     *told = Arc::new(now);

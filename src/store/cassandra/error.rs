@@ -75,7 +75,54 @@ pub(super) fn classify(error: &ExecutionError, v2: bool) -> Failure {
         | ExecutionError::MetadataError(_) => UNKNOWN,
         _ => UNKNOWN,
     };
-    Failure { reason: error.to_string(), kind: outcome, retryable: again }
+    let reason = match error {
+        ExecutionError::LastAttemptError(RequestAttemptError::DbError(error, message)) => {
+            explain_db_error(error, message)
+        }
+        _ => explain(error),
+    };
+    Failure { reason, kind: outcome, retryable: again }
+}
+
+fn explain_db_error(error: &DbError, message: &str) -> String {
+    match error {
+        DbError::Unavailable { required, alive, .. } => {
+            format!("Cassandra has no quorum: {alive} replicas are up, and {required} are needed")
+        }
+        DbError::ReadTimeout { .. } | DbError::WriteTimeout { .. } => {
+            "too few Cassandra replicas responded in time".to_owned()
+        }
+        _ if message.contains(AUTH_UNAVAILABLE) => explain(&message),
+        _ => format!("Cassandra rejected the request: {message}"),
+    }
+}
+
+/// How Cassandra starts the message when it cannot read `system_auth`, for both logins and permissions.
+const AUTH_UNAVAILABLE: &str = "Unable to perform auth";
+
+/// Parts of the driver's messages, with what to report instead. The driver nests one cause in many different error types,
+/// so matching on the text is the only way that covers them all.
+const EXPLANATIONS: &[(&str, &str)] = &[
+    (
+        "SessionBuilder::user",
+        "Cassandra requires a login: set `username` and `password_file` in [store.cassandra]",
+    ),
+    ("password are incorrect", "wrong username or password: check [store.cassandra]"),
+    (AUTH_UNAVAILABLE, "Cassandra cannot check the login, because too few replicas of `system_auth` are up"),
+    (
+        "not valid for name",
+        "a node's TLS certificate does not list its IP address: add it as a subject alternative name",
+    ),
+    ("UnknownIssuer", "a node's TLS certificate was not issued by `ca` in [store.cassandra]"),
+    ("Connection refused", "no Cassandra node is reachable: connection refused"),
+    ("a driver bug", "no Cassandra node is reachable"),
+];
+
+/// Replaces a driver message that is written for programmers with one for operators.
+pub(super) fn explain(error: &dyn std::fmt::Display) -> String {
+    let message = error.to_string();
+    let known = EXPLANATIONS.iter().find(|(part, _)| message.contains(part));
+    known.map_or(message, |(_, explanation)| (*explanation).to_owned())
 }
 
 fn classify_attempt(attempt: &RequestAttemptError, v2: bool) -> (FailureKind, bool) {
@@ -85,6 +132,12 @@ fn classify_attempt(attempt: &RequestAttemptError, v2: bool) -> (FailureKind, bo
         | RequestAttemptError::RepreparedIdChanged { .. }
         | RequestAttemptError::RepreparedIdMissingInBatch => REFUSED,
         RequestAttemptError::UnableToAllocStreamId => NOT_SENT,
+        // A node in another datacenter may be able to read the permissions.
+        RequestAttemptError::DbError(DbError::Unauthorized, message)
+            if message.contains(AUTH_UNAVAILABLE) =>
+        {
+            NOT_SENT
+        }
         RequestAttemptError::DbError(error, _) => classify_db_error(error, v2),
         RequestAttemptError::BrokenConnectionError(_)
         | RequestAttemptError::BodyExtensionsParseError(_)
@@ -177,5 +230,22 @@ mod tests {
         let few = answer(DbError::Unavailable { consistency, required: 3, alive: 2 });
         let failure = classify(&few, false);
         assert_eq!((failure.kind, failure.retryable), (FailureKind::Unknown, true), "with Paxos v1");
+    }
+
+    #[test]
+    fn driver_errors_are_explained_and_an_auth_outage_is_retried() {
+        assert_eq!(classify(&ExecutionError::EmptyPlan, true).reason, "no Cassandra node is reachable");
+        let unauthorized = |message: &str| {
+            classify(
+                &ExecutionError::LastAttemptError(RequestAttemptError::DbError(
+                    DbError::Unauthorized,
+                    message.to_owned(),
+                )),
+                true,
+            )
+        };
+        let outage = unauthorized("Unable to perform authorization of permissions: timeout");
+        assert!(outage.retryable && outage.reason.contains("system_auth"), "{outage}");
+        assert!(!unauthorized("User pd has no MODIFY permission").retryable);
     }
 }

@@ -55,6 +55,14 @@ impl Replication {
         self.total() / 2 + 1
     }
 
+    /// How to give an existing keyspace this replication.
+    pub fn alter_advice(&self, keyspace: &str) -> String {
+        format!(
+            "run `ALTER KEYSPACE {keyspace} WITH replication = {}`, then `nodetool repair --full {keyspace}` on each node",
+            self.cql()
+        )
+    }
+
     fn cql(&self) -> String {
         let each = self.0.iter().map(|(name, count)| format!(", '{name}': {count}"));
         format!("{{'class': 'NetworkTopologyStrategy'{}}}", each.collect::<String>())
@@ -102,8 +110,10 @@ impl fmt::Display for Replication {
 
 #[derive(Debug, thiserror::Error)]
 pub enum InitError {
-    #[error("the keyspace `{keyspace}` exists with different replication ({present}): nothing was changed")]
-    OtherReplication { keyspace: String, present: String },
+    #[error(
+        "the keyspace `{keyspace}` exists with different replication ({present}): nothing was changed. To change it, {advice}"
+    )]
+    OtherReplication { keyspace: String, present: String, advice: String },
     /// A table is not one of `pd`, or is one of another release.
     #[error("the keyspace `{keyspace}` exists and {difference}: nothing was changed")]
     OtherTables { keyspace: String, difference: String },
@@ -172,7 +182,8 @@ pub fn init<'a>(
                 let present =
                     present.iter().map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>();
                 let (keyspace, present) = (keyspace.to_owned(), present.join(", "));
-                return Err(InitError::OtherReplication { keyspace, present });
+                let advice = replication.alter_advice(&keyspace);
+                return Err(InitError::OtherReplication { keyspace, present, advice });
             }
         }
         let present = tables_of(session, keyspace).await.map_err(failed)?;
@@ -189,10 +200,18 @@ pub fn init<'a>(
 }
 
 async fn change(session: &Session, cql: &str) -> Result<(), InitError> {
+    execute_on_all(session, cql).await.map_err(failed)
+}
+
+/// Runs a statement that involves every node, and so needs a long timeout.
+pub(super) async fn execute_on_all(
+    session: &Session,
+    cql: &str,
+) -> Result<(), scylla::errors::ExecutionError> {
     let mut statement = Statement::new(cql);
     statement.set_consistency(CONSISTENCY);
     statement.set_request_timeout(Some(CHANGE_MAX));
-    session.query_unpaged(statement, ()).await.map(drop).map_err(failed)
+    session.query_unpaged(statement, ()).await.map(drop)
 }
 
 pub(super) struct Keyspace {

@@ -1,6 +1,5 @@
 //! What the nodes report about themselves, and which of them are unsafe.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,13 +11,18 @@ use scylla::client::session::Session;
 use scylla::cluster::Node as Known;
 use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
 use scylla::serialize::row::SerializeRow;
+use scylla::statement::Statement;
 use scylla::value::CqlTimestamp;
 
+use super::error::classify;
 use super::init::Replication;
 use super::statement::prepare;
 
 /// Time limit for all queries to one node.
 const QUERIES_MAX: Duration = Duration::from_secs(5);
+
+/// The value of a setting that cannot be read.
+const UNKNOWN: &str = "unknown";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Node {
@@ -35,7 +39,11 @@ pub struct NodeInfo {
     pub version: String,
     /// `paxos_variant`; `v2` needs two round trips less.
     pub paxos: String,
+    /// `unknown` if the role may not read the node's settings.
     pub commitlog_sync: String,
+    /// `auth_read_consistency_level`.
+    pub auth_consistency: String,
+    pub is_scylla: bool,
     /// How far its clock is ahead of ours, accurate to half of `took`.
     pub ahead_ms: i64,
     /// How long the query for its clock took.
@@ -49,11 +57,20 @@ pub enum Risk {
     TooOld { version: String },
     /// It acknowledges writes before they are on its disk.
     Periodic { commitlog_sync: String },
+    /// Its commit log setting cannot be read.
+    Unverified,
+    /// ScyllaDB has other Paxos and commit log implementations, on which `pd` is untested.
+    Scylla,
 }
 
 impl fmt::Display for Risk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Unverified => f.write_str(
+                "cannot verify that it syncs writes to disk: run `GRANT SELECT ON KEYSPACE system_views TO <role>` for \
+                 the role in [store.cassandra]",
+            ),
+            Self::Scylla => f.write_str("ScyllaDB is not supported: use Apache Cassandra or PostgreSQL"),
             Self::TooOld { version } => write!(
                 f,
                 "Cassandra {version} is too old: expected 4.1.6 or later, or 5.0 or later; earlier ones can bring \
@@ -72,8 +89,14 @@ impl fmt::Display for Risk {
 impl NodeInfo {
     /// The node's worst risk.
     pub(super) fn risk(&self, allowed: CommitlogSync) -> Option<Risk> {
+        if self.is_scylla {
+            return Some(Risk::Scylla);
+        }
         if !recent(&self.version) {
             return Some(Risk::TooOld { version: self.version.clone() });
+        }
+        if self.commitlog_sync == UNKNOWN && allowed == CommitlogSync::BatchOrGroup {
+            return Some(Risk::Unverified);
         }
         let synced = matches!(self.commitlog_sync.as_str(), "batch" | "group");
         (!synced && allowed == CommitlogSync::BatchOrGroup)
@@ -103,17 +126,15 @@ impl Report {
     /// the replication is not known.
     pub fn margin(&self) -> Option<i64> {
         let replication = self.replication.as_ref()?;
-        let mut down: BTreeMap<&str, usize> = BTreeMap::new();
-        for node in self.nodes.iter().filter(|node| node.info.is_none()) {
-            *down.entry(node.datacenter.as_str()).or_default() += 1;
+        let mut available = 0;
+        for (datacenter, replicas) in &replication.0 {
+            let nodes = self.nodes.iter().filter(|node| node.datacenter == *datacenter);
+            let down = nodes.clone().filter(|node| node.info.is_none()).count();
+            // Cassandra accepts more replicas than nodes. The extra ones count toward the quorum, but do not exist.
+            available += nodes.count().min(*replicas).saturating_sub(down);
         }
-        let lost: usize = replication
-            .0
-            .iter()
-            .map(|(name, held)| down.get(name.as_str()).map_or(0, |down| *down.min(held)))
-            .sum();
         let number = |of: usize| i64::try_from(of).unwrap_or(i64::MAX);
-        Some(number(replication.total()) - number(lost) - number(replication.quorum()))
+        Some(number(available) - number(replication.quorum()))
     }
 
     /// The same cluster, as seen by a client that cannot reach this datacenter.
@@ -163,9 +184,11 @@ type QueryError = Box<dyn std::error::Error + Send + Sync>;
 async fn query_node(session: &Session, node: &Arc<Known>, clock: &dyn Clock) -> Result<NodeInfo, QueryError> {
     let local = "SELECT release_version FROM system.local WHERE key = 'local'";
     let (version,) = one::<(String,)>(session, node, local, ()).await?;
-    let setting = "SELECT value FROM system_views.settings WHERE name = ?";
-    let (commitlog_sync,) = one::<(String,)>(session, node, setting, ("commitlog_sync",)).await?;
-    let (paxos,) = one::<(String,)>(session, node, setting, ("paxos_variant",)).await?;
+    let commitlog_sync = setting(session, node, "commitlog_sync").await?;
+    let paxos = setting(session, node, "paxos_variant").await?;
+    let auth_consistency = setting(session, node, "auth_read_consistency_level").await?;
+    // Only ScyllaDB announces shards.
+    let is_scylla = node.sharder().is_some();
     let now = "SELECT toTimestamp(now()) FROM system.local WHERE key = 'local'";
     // Once before, so that the time to prepare the statement is not measured.
     one::<(CqlTimestamp,)>(session, node, now, ()).await?;
@@ -173,7 +196,22 @@ async fn query_node(session: &Session, node: &Arc<Known>, clock: &dyn Clock) -> 
     let (theirs,) = one::<(CqlTimestamp,)>(session, node, now, ()).await?;
     let took = clock.monotonic().saturating_sub(before);
     let ahead_ms = theirs.0 - at.plus(took / 2).as_millis();
-    Ok(NodeInfo { version, paxos, commitlog_sync, ahead_ms, took })
+    Ok(NodeInfo { version, paxos, commitlog_sync, auth_consistency, is_scylla, ahead_ms, took })
+}
+
+/// A node that denies the query, or lacks the setting, is up. It must not be mistaken for one that can be checked later.
+async fn setting(session: &Session, node: &Arc<Known>, name: &str) -> Result<String, QueryError> {
+    // Unprepared, so that an error comes from this node.
+    let mut statement =
+        Statement::new(format!("SELECT value FROM system_views.settings WHERE name = '{name}'"));
+    let target = SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(Arc::clone(node)), None);
+    statement.set_load_balancing_policy(Some(target));
+    let row = match session.query_unpaged(statement, ()).await {
+        Ok(result) => result.into_rows_result()?.maybe_first_row::<(String,)>()?,
+        Err(error) if classify(&error, false).retryable => return Err(error.into()),
+        Err(_) => None,
+    };
+    Ok(row.map_or_else(|| UNKNOWN.to_owned(), |(value,)| value))
 }
 
 async fn one<R>(
@@ -193,16 +231,28 @@ where
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
 
     fn said(version: &str, commitlog_sync: &str, ahead_ms: i64) -> NodeInfo {
         let text = str::to_owned;
         let (version, commitlog_sync) = (text(version), text(commitlog_sync));
-        NodeInfo { version, paxos: text("v2"), commitlog_sync, ahead_ms, took: Duration::ZERO }
+        NodeInfo {
+            version,
+            paxos: text("v2"),
+            auth_consistency: text("QUORUM"),
+            is_scylla: false,
+            commitlog_sync,
+            ahead_ms,
+            took: Duration::ZERO,
+        }
     }
 
     #[test]
     fn old_and_forgetful_nodes_are_refused() {
+        let scylla = NodeInfo { is_scylla: true, ..said("3.0.8", UNKNOWN, 0) };
+        assert_eq!(scylla.risk(CommitlogSync::Any), Some(Risk::Scylla));
         for (version, sync, allowed, refused) in [
             ("5.0.6", "batch", CommitlogSync::BatchOrGroup, ""),
             ("4.1.6", "group", CommitlogSync::BatchOrGroup, ""),
@@ -212,6 +262,8 @@ mod tests {
             ("3.11.19", "batch", CommitlogSync::BatchOrGroup, "too old"),
             ("5.0.6", "periodic", CommitlogSync::BatchOrGroup, "`periodic`"),
             ("5.0.6", "periodic", CommitlogSync::Any, ""),
+            ("5.0.6", UNKNOWN, CommitlogSync::BatchOrGroup, "GRANT SELECT"),
+            ("5.0.6", UNKNOWN, CommitlogSync::Any, ""),
         ] {
             let risk = said(version, sync, 0).risk(allowed).map(|risk| risk.to_string()).unwrap_or_default();
             assert_eq!(risk.is_empty(), refused.is_empty(), "{version} {sync}: {risk}");
@@ -246,5 +298,9 @@ mod tests {
         assert_eq!(report.margin(), Some(-1));
         report.nodes.extend([node("dc4", None), node("dc4", None)]);
         assert_eq!(report.margin(), Some(-1), "a datacenter without replicas does not count");
+
+        report.nodes = vec![node("dc1", Some(0))];
+        report.replication = "dc1=3".parse().ok();
+        assert_eq!(report.margin(), Some(-1), "one node holds only one of three replicas");
     }
 }

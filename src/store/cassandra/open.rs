@@ -20,6 +20,8 @@ use super::session::{Access, connect};
 
 /// How often the nodes are queried.
 const WATCH_EVERY: Duration = Duration::from_secs(30);
+/// The same without a quorum, so that the status shows the recovery promptly.
+const OUTAGE_WATCH_EVERY: Duration = Duration::from_secs(2);
 
 /// A keyspace that was checked. Journals and archives are opened on it; they share its session and its budget.
 #[derive(Debug)]
@@ -58,6 +60,12 @@ impl Store {
             if let Some((node, risk)) = risks(&report, allowed).next() {
                 return Err(OpenError::Node { store, node: node.address.clone(), risk });
             }
+            if report.nodes.iter().all(|node| node.info.is_none()) {
+                return Err(OpenError::Unreachable {
+                    store,
+                    reason: "no node reported its settings".to_owned(),
+                });
+            }
             warn_about_nodes(&report);
             let caller = Caller::new(store, order(access.url.datacenter.as_deref()), clock, ids);
             caller.variants.learn(&report);
@@ -77,12 +85,32 @@ impl Store {
     pub fn watch_nodes(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             loop {
-                self.caller.clock.sleep(WATCH_EVERY).await;
+                let has_quorum = self.report.borrow().margin().is_none_or(|margin| margin >= 0);
+                self.caller.clock.sleep(if has_quorum { WATCH_EVERY } else { OUTAGE_WATCH_EVERY }).await;
                 let report = self.refresh_report().await;
                 for (node, risk) in risks(&report, self.allowed) {
                     tracing::error!(store = self.name(), node = node.address, %risk, "unsafe node");
                 }
             }
+        })
+    }
+
+    /// Removes all data of the installation. Cassandra requires every node to be up for this.
+    pub fn clear(&self) -> BoxFuture<'_, Result<(), OpenError>> {
+        Box::pin(async move {
+            // The journals go last, so that the keyspace does not look empty after an interruption.
+            for table in super::schema::TABLES.iter().rev() {
+                let truncated = super::init::execute_on_all(
+                    &self.session,
+                    &format!("TRUNCATE {}.{}", self.keyspace, table.name),
+                )
+                .await;
+                truncated.map_err(|error| OpenError::Failed {
+                    store: self.name().to_owned(),
+                    failure: super::error::classify(&error, false),
+                })?;
+            }
+            Ok(())
         })
     }
 

@@ -66,10 +66,10 @@ pub fn connect(access: &Access) -> BoxFuture<'_, Result<Session, OpenError>> {
             let login = Login { user: user.clone(), password_file: file.clone() };
             builder = builder.authenticator_provider(Arc::new(login));
         }
-        builder
-            .build()
-            .await
-            .map_err(|error| OpenError::Unreachable { store: url.to_string(), reason: error.to_string() })
+        builder.build().await.map_err(|error| OpenError::Unreachable {
+            store: url.to_string(),
+            reason: super::error::explain(&error),
+        })
     })
 }
 

@@ -104,7 +104,11 @@ impl Store {
         let cql = cql.replace("KS.", &format!("{}.", self.keyspace()));
         prepare(self.session(), &cql).await.map_err(|error| OpenError::Failed {
             store: self.name().to_owned(),
-            failure: Failure { reason: error.to_string(), kind: FailureKind::NotDone, retryable: true },
+            failure: Failure {
+                reason: super::error::explain(&error),
+                kind: FailureKind::NotDone,
+                retryable: true,
+            },
         })
     }
 

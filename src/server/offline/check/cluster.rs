@@ -25,7 +25,11 @@ pub(super) async fn check(
     };
     nodes(found, &examined);
     schema(found, &examined);
-    replication(found, &examined.report);
+    replication(found, &examined, &url.keyspace);
+    if cassandra.login.is_some() {
+        let (verdict, result) = authentication(&examined);
+        found.add("auth", verdict, result, json!({}));
+    }
     clocks(found, &examined.report);
     if examined.schema.is_none() {
         append(found, access).await;
@@ -91,9 +95,51 @@ fn schema(found: &mut StoreChecks, examined: &Examined) {
     }
 }
 
-fn replication(found: &mut StoreChecks, report: &Report) {
+/// Each node rereads roles and permissions every few seconds, so `system_auth` must be as available as the data.
+fn authentication(examined: &Examined) -> (CheckStatus, String) {
+    let wanted = examined.report.replication.as_ref().unwrap_or(&examined.default_replication);
+    if examined.report.nodes.len() == 1 {
+        return (CheckStatus::Ok, "the only node holds the roles".to_owned());
+    }
+    let is_replicated = examined.auth_replication.as_ref().is_some_and(|auth| {
+        wanted.0.iter().all(|(datacenter, replicas)| auth.0.get(datacenter) >= Some(replicas))
+    });
+    if !is_replicated {
+        let advice = wanted.alter_advice("system_auth");
+        return (
+            CheckStatus::Bad,
+            format!(
+                "`system_auth` is not replicated like pd's data, so a node failure can stop paging: {advice}"
+            ),
+        );
+    }
+    let has_small_datacenter = wanted.0.values().any(|replicas| *replicas == 2);
+    for node in &examined.report.nodes {
+        let Some(info) = &node.info else { continue };
+        let verdict = match info.auth_consistency.as_str() {
+            "QUORUM" | "ONE" | "LOCAL_ONE" | "TWO" | "THREE" => continue,
+            "LOCAL_QUORUM" if !has_small_datacenter => continue,
+            "ALL" | "EACH_QUORUM" => CheckStatus::Bad,
+            _ => CheckStatus::Warning,
+        };
+        let result = format!(
+            "{}: auth_read_consistency_level is {}, so it may reject requests while another node is down; set it \
+             to QUORUM in cassandra.yaml",
+            node.address, info.auth_consistency
+        );
+        return (verdict, result);
+    }
+    (CheckStatus::Ok, "`system_auth` is replicated at least as widely as pd's data".to_owned())
+}
+
+fn replication(found: &mut StoreChecks, examined: &Examined, keyspace: &str) {
+    let report = &examined.report;
     let (Some(replication), Some(margin)) = (&report.replication, report.margin()) else {
-        let result = "expected NetworkTopologyStrategy: `pd store init` creates such a keyspace";
+        let advice = match examined.schema {
+            Some(_) => "`pd store init` creates such a keyspace".to_owned(),
+            None => examined.default_replication.alter_advice(keyspace),
+        };
+        let result = format!("expected NetworkTopologyStrategy: {advice}");
         return found.add("replication", CheckStatus::Bad, result, json!({}));
     };
     let (total, quorum) = (replication.total(), replication.quorum());
@@ -131,5 +177,53 @@ async fn append(found: &mut StoreChecks, mut access: Access) {
     match Store::open(&access, Arc::new(SystemClock::new()), Arc::new(SystemIds)).await {
         Ok(store) => appends::check(found, &Database::Cassandra(store)).await,
         Err(error) => found.add("append", CheckStatus::Bad, error.to_string(), json!({})),
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use std::time::Duration;
+
+    use pd_store::cassandra::NodeInfo;
+
+    use super::*;
+
+    #[test]
+    fn authentication_must_survive_the_same_failures_as_the_data() {
+        const SPREAD: &str = "dc1=2,dc2=2,dc3=1";
+        for (auth, consistency, expected, advice) in [
+            ("SimpleStrategy", "QUORUM", CheckStatus::Bad, "ALTER KEYSPACE system_auth"),
+            ("dc1=2,dc2=2", "QUORUM", CheckStatus::Bad, "'dc3': 1"),
+            (SPREAD, "EACH_QUORUM", CheckStatus::Bad, "to QUORUM"),
+            (SPREAD, "LOCAL_QUORUM", CheckStatus::Warning, "to QUORUM"),
+            (SPREAD, "unknown", CheckStatus::Warning, "is unknown"),
+            (SPREAD, "QUORUM", CheckStatus::Ok, "is replicated"),
+        ] {
+            let info = NodeInfo {
+                version: "5.0.6".into(),
+                paxos: "v2".into(),
+                commitlog_sync: "batch".into(),
+                auth_consistency: consistency.into(),
+                is_scylla: false,
+                ahead_ms: 0,
+                took: Duration::ZERO,
+            };
+            let nodes = ["dc1", "dc1", "dc2", "dc2", "dc3"].map(|datacenter| Node {
+                address: "node".into(),
+                datacenter: datacenter.into(),
+                info: Some(info.clone()),
+            });
+            let report =
+                Report { nodes: nodes.into(), replication: SPREAD.parse().ok(), schema_agrees: true };
+            let (verdict, result) = authentication(&Examined {
+                report: Arc::new(report),
+                schema: None,
+                risks: Vec::new(),
+                default_replication: SPREAD.parse().unwrap(),
+                auth_replication: auth.parse().ok(),
+            });
+            assert!(verdict == expected && result.contains(advice), "{auth}, {consistency}: {result}");
+        }
     }
 }
