@@ -199,7 +199,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
     let retention = retention(&mut top.section("retention"));
     let limits = limits(&mut top.section("limits"));
     let watch = watch(&mut top.section("watch"), deliver.email.is_some());
-    let backup = backup(&mut top.section("backup"), &store);
+    let backup = backup(&mut top.section("backup"));
     let listen = listen.unwrap_or(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), DEFAULT_PORT));
     let mut privacy = top.section("privacy");
     let on_call_contacts = privacy.boolean("on_call_contacts").unwrap_or(false);
@@ -342,7 +342,7 @@ fn watch(section: &mut Section<'_, '_>, email: bool) -> Watch {
     watch
 }
 
-fn backup(section: &mut Section<'_, '_>, stores: &Stores) -> Option<Backup> {
+fn backup(section: &mut Section<'_, '_>) -> Option<Backup> {
     let dir = section.text("dir", absolute_path);
     let at = section.text("at", time_of_day).unwrap_or(jiff::civil::Time::constant(3, 30, 0, 0));
     let time_zone = section.text("time_zone", |name| {
@@ -352,10 +352,6 @@ fn backup(section: &mut Section<'_, '_>, stores: &Stores) -> Option<Backup> {
     section.finish();
     if section.is_present() && !section.has("dir") {
         section.report_key("dir", "[backup] has no `dir`", "expected the directory for the backups");
-    }
-    if section.is_present() && stores.has_cassandra() {
-        let hint = "back a cluster up with Cassandra's own snapshots, and remove [backup]";
-        section.report_key("dir", "[backup] is for stores in files or on PostgreSQL", hint);
     }
     let time_zone = time_zone.unwrap_or_else(|| Zone::from(jiff::tz::TimeZone::system()));
     Some(Backup { dir: dir?, at, time_zone, keep })

@@ -13,6 +13,8 @@ use crate::startup::{bootstrap, data_dir};
 /// Why the server does not run, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
+    #[error("cannot write backups to {}: {reason}", path.display())]
+    BackupDir { path: std::path::PathBuf, reason: crate::startup::data_dir::Error },
     #[error(
         "the data is in storage format {0}, which requires a newer release of pd: upgrade this server, or restore a backup \
          from before the format upgrade"

@@ -26,7 +26,12 @@ use crate::{Error, stores};
 pub fn check(installation: &Installation) -> Result<(), Error> {
     let check = || {
         become_owner(&installation.data).map_err(Error::Runtime)?;
-        check_data_dir(&installation.data)?;
+        check_writable(&installation.data)?;
+        data_dir::DataDir::check(&installation.data)?;
+        if let Some(backup) = &installation.config.backup {
+            check_writable(&backup.dir)
+                .map_err(|reason| Error::BackupDir { path: backup.dir.clone(), reason })?;
+        }
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(Error::Runtime)?;
         runtime.block_on(async { check_config(&installation.config) })
@@ -73,15 +78,15 @@ pub(crate) fn identity_provider(
     Ok(provider.transpose().map_err(Error::Oidc)?.map(Arc::new))
 }
 
-fn check_data_dir(data: &Path) -> Result<(), data_dir::Error> {
-    let data = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
-    let existing = data.ancestors().find(|path| path.exists()).unwrap_or(&data);
+/// Checks that the directory is writable, or can be created.
+fn check_writable(directory: &Path) -> Result<(), data_dir::Error> {
+    let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned());
+    let existing = directory.ancestors().find(|path| path.exists()).unwrap_or(&directory);
     let usable = match existing.is_dir() {
         true => rustix::fs::access(existing, Access::WRITE_OK | Access::EXEC_OK).map_err(io::Error::from),
         false => Err(io::ErrorKind::NotADirectory.into()),
     };
-    usable.map_err(|reason| data_dir::Error::File { path: existing.to_owned(), reason })?;
-    data_dir::DataDir::check(&data)
+    usable.map_err(|reason| data_dir::Error::File { path: existing.to_owned(), reason })
 }
 
 fn become_owner(data: &Path) -> io::Result<()> {

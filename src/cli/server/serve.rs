@@ -34,6 +34,12 @@ pub(crate) struct Args {
     /// Address to listen on, instead of the configured one
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<SocketAddr>,
+    /// Create the PostgreSQL tables if they are missing, as soon as the database is reachable
+    #[arg(long)]
+    init: bool,
+    /// Copy this key file into the data directory first, unless that would replace a working key
+    #[arg(long, value_name = "FILE")]
+    key_file: Option<PathBuf>,
     /// Shift this process's clock, to test the effect of a wrong one
     #[arg(
         long,
@@ -86,6 +92,17 @@ impl InstallationArgs {
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let installation = args.place.installation(session)?;
     let Installation { mut config, data } = installation.clone();
+    config.store.postgres.creates_tables = args.init;
+    if let Some(key_file) = &args.key_file {
+        match offline::install_key(&installation, key_file) {
+            Ok(()) => {}
+            // A mistake in a deployment's secret must not stop a server that can page.
+            Err(error) if data.join("key").exists() => {
+                session.out.warn(&format!("ignoring --key-file: {error}"))
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
     if let Some(listen) = args.listen {
         config.listen = listen;
     }

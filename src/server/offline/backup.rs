@@ -12,7 +12,7 @@ use pd_base::disk;
 
 use super::manifest::{self, BackupFile, Manifest};
 use super::stores::{self, StoresByRole};
-use super::{Error, Installation, Summary, files, postgres, progress, recover, verify};
+use super::{Error, Installation, Summary, database, files, progress, recover, verify};
 
 /// Attempts to open the stores so that their cursors match. More do not help: then the installation itself needs `pd
 /// recover`.
@@ -27,7 +27,7 @@ pub fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
         return Err(Error::Exists(to.to_owned()));
     }
     files::create_dir(to)?;
-    let made = if of.config.store.are_on_postgres() { postgres::backup(of, to) } else { copy_all(of, to) };
+    let made = if of.config.store.are_shared() { database::backup(of, to) } else { copy_all(of, to) };
     if made.is_err() {
         // A partial backup is useless. If it cannot be removed, the first error is still the one to report.
         drop(std::fs::remove_dir_all(to));
@@ -41,7 +41,7 @@ pub(crate) fn checked_backup(of: &Installation, to: &Path) -> Result<Manifest, E
     files::create_dir(place)?;
     let reserve = if device(place) == device(&of.data) { of.config.limits.free_disk_bytes } else { 0 };
     let free = disk::FileSystem::of(to).map_err(Error::at(place))?.free_bytes;
-    let needed = progress::backup_progress(of, to).1.saturating_add(reserve);
+    let needed = progress::space_needed(of, to).saturating_add(reserve);
     if free < needed {
         return Err(Error::NoRoom { path: place.to_owned(), free, needed });
     }

@@ -12,7 +12,7 @@ use pd_store::journal::JournalStore;
 use pd_store::sqlite::journal::ReadOnlyStore;
 
 use super::manifest::Manifest;
-use super::stores::{self, block_on};
+use super::stores::block_on;
 use super::{Error, Installation, files};
 use crate::REVOKED_TOKENS;
 
@@ -39,7 +39,7 @@ pub fn compare_tokens(of: &Installation, from: &Path) -> Result<TokenChanges, Er
     let then = read_tokens(&ReadOnlyStore::open(&from.join(&part.name))?)?;
     // Unreadable data are no error here: they are a reason to restore.
     let now = if of.config.store.are_shared() {
-        stores::open_for_reading(of).and_then(|journals| read_tokens(&*journals.incidents)).ok()
+        super::database::replaced_journal(of).ok().flatten().and_then(|journal| read_tokens(&*journal).ok())
     } else {
         let path = crate::journal_path(&of.config.store.incidents, &of.data)?;
         path.is_file().then(|| read_tokens(&ReadOnlyStore::open(&path).ok()?).ok()).flatten()

@@ -55,6 +55,12 @@ pub enum Error {
     NotEmpty(String),
     #[error("{0} already holds data")]
     HoldsData(String),
+    #[error("cannot replace the data while Cassandra node {0} is down; nothing was changed")]
+    NodeDown(String),
+    #[error("wrong key: {} cannot decrypt this installation's contact methods", .0.display())]
+    WrongKey(PathBuf),
+    #[error("the existing key was kept, because the new one cannot be verified: {0}")]
+    KeyUnverified(Box<Error>),
     #[error("the existing data cannot be backed up, so they are not replaced: {0}")]
     NotSetAside(Box<Error>),
     /// The destination of a copy holds something that the source does not.
@@ -124,9 +130,11 @@ impl Error {
             Self::HoldsData(_) => {
                 "`pd restore --replace` backs them up into the data directory, and then replaces them"
             }
-            Self::NotSetAside(_) => {
-                "restore into an empty schema instead: `?schema=NAME` in [store], then `pd store init`"
+            Self::NotSetAside(_) | Self::NodeDown(_) => {
+                "restore into a new schema or keyspace: name it in [store], then run `pd store init`"
             }
+            Self::WrongKey(_) => "use the `key` file from a working server or from a backup",
+            Self::KeyUnverified(_) => "try again when the store is reachable",
             Self::File { .. }
             | Self::TokenRefused(_)
             | Self::Stream(_)

@@ -146,6 +146,10 @@ impl OpenStores {
         self.databases.iter().filter_map(|(_, database)| database.postgres())
     }
 
+    pub(super) fn on_cassandra(&self) -> impl Iterator<Item = &Arc<pd_store::cassandra::Store>> {
+        self.databases.iter().filter_map(|(_, database)| database.cassandra())
+    }
+
     pub(super) fn by_role(&self) -> StoresByRole {
         let of = |log| self.of(&log).shared_journal();
         let (doors, incidents) = (of(JournalName::door_index()), of(JournalName::incidents()));

@@ -13,6 +13,19 @@ pub fn backup_progress(of: &Installation, to: &Path) -> (u64, u64) {
     (dir_size(to), total)
 }
 
+/// About how much disk space a backup needs while it runs.
+pub(super) fn space_needed(of: &Installation, to: &Path) -> u64 {
+    if !of.config.store.are_shared() {
+        return backup_progress(of, to).1;
+    }
+    // A database's own size says little about its compressed copy, so the previous backup is the estimate.
+    let siblings = std::fs::read_dir(disk::parent_dir(to)).into_iter().flatten().flatten();
+    let previous =
+        siblings.map(|entry| entry.path()).filter(|path| path.join(super::manifest::NAME).exists()).max();
+    // The data is staged once before it is written.
+    previous.map_or(0, |path| 2 * dir_size(&path))
+}
+
 /// Bytes that a running restore has copied, and how many it will copy.
 pub fn restore_progress(of: &Installation, from: &Path) -> (u64, u64) {
     let journals = stores::journal_files(of).unwrap_or_default().into_iter().map(|(path, _)| path);

@@ -24,7 +24,7 @@ use uuid::Uuid;
 
 use super::owner::keeping_owner;
 use super::stores::{self, StoresByRole};
-use super::{Error, Finding, Installation, RESTORED, files, postgres};
+use super::{Error, Finding, Installation, RESTORED, database, files};
 
 const READ_BYTES: usize = 4 << 20;
 
@@ -48,7 +48,7 @@ impl Mismatch {
 /// A store cannot be read, or a server runs while `apply` is set.
 pub fn recover(of: &Installation, apply: bool) -> Result<Vec<Finding>, Error> {
     if of.config.store.are_on_postgres() {
-        return postgres::recover(of, apply);
+        return database::recover(of, apply);
     }
     if !apply {
         let journals = StoresByRole::new(&stores::open_read_only(of)?);

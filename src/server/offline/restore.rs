@@ -11,7 +11,7 @@ use pd_base::disk;
 
 use super::manifest::Manifest;
 use super::owner::keeping_owner;
-use super::{Error, Installation, RESTORED, Summary, files, postgres, stores};
+use super::{Error, Installation, RESTORED, Summary, database, files, stores};
 
 /// Suffixes of the files that belong to a store.
 const STORE_FILES: [&str; 3] = ["", "-wal", "-shm"];
@@ -28,7 +28,7 @@ struct FileRestore {
 /// # Errors
 /// The backup does not fit, a server runs, or files cannot be written; existing data are unchanged.
 pub fn restore(of: &Installation, from: &Path, replace: bool) -> Result<Summary, Error> {
-    let restore = if of.config.store.are_on_postgres() { postgres::restore } else { replace_files };
+    let restore = if of.config.store.are_shared() { database::restore } else { replace_files };
     keeping_owner(of, || restore(of, from, replace))
 }
 

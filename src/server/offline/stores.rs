@@ -110,7 +110,8 @@ pub(super) fn block_on_local<T: Send>(
     let runtime = match RUNTIME.get() {
         Some(runtime) => runtime,
         None => {
-            let new = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+            // The worker answers Cassandra's keepalives while the caller is busy with files.
+            let new = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
             if let Err(surplus) = RUNTIME.set(new) {
                 surplus.shutdown_background();
             }

@@ -18,6 +18,8 @@ pub struct StoreMarker {
     pub stores: Vec<String>,
     /// When it was written, ISO 8601.
     pub at: String,
+    #[serde(default)]
+    pub is_restore: bool,
 }
 
 /// Why a store must not be served.
@@ -25,11 +27,20 @@ pub struct StoreMarker {
 pub enum StoreUnusable {
     #[error("this installation was moved to {} at {}: configure that as [store]", .0.stores.join(", "), .0.at)]
     Moved(StoreMarker),
-    #[error("the copy from {} that was begun at {} is not finished: run `pd store copy` again", .0.stores.join(", "), .0.at)]
+    #[error("{}", .0.describe_unfinished())]
     Unfinished(StoreMarker),
 }
 
 impl StoreMarker {
+    fn describe_unfinished(&self) -> String {
+        let at = &self.at;
+        if self.is_restore {
+            return format!("the restore that started at {at} is not finished: run `pd restore` again");
+        }
+        let source = self.stores.join(", ");
+        format!("the copy from {source} that was begun at {at} is not finished: run `pd store copy` again")
+    }
+
     /// `None` if the marker was never set.
     pub async fn read(journal: &dyn JournalStore, mark: &JournalName) -> Result<Option<Self>, Error> {
         let Some(entry) = journal.entry(mark, Seq::FIRST).await? else { return Ok(None) };

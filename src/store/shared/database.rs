@@ -34,6 +34,15 @@ pub enum OpenError {
 }
 
 impl OpenError {
+    /// Whether `pd store init` has not been run yet.
+    pub fn is_missing_schema(&self) -> bool {
+        matches!(
+            self,
+            Self::Cassandra(cassandra::OpenError::NoSchema { .. })
+                | Self::Postgres(postgres::OpenError::NoSchema(_))
+        )
+    }
+
     /// A store that does not answer may do so later. One that answers, but cannot be used, needs an operator.
     pub fn is_retryable(&self) -> bool {
         match self {

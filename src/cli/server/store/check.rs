@@ -42,8 +42,12 @@ const COLUMNS: [Column<Check>; 4] = [
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let stores = super::stores(&args.place, args.store)?;
-    let data = args.place.data(session)?;
-    let checks = offline::check(&stores, &data).await?;
+    let installation = args.place.installation(session)?;
+    let mut checks = offline::check(&stores, &installation.data).await?;
+    // A store that is named on the command line may belong to another installation.
+    if stores == installation.config.store {
+        checks.extend(offline::key_check(&installation));
+    }
     let now = session.now();
     if session.out.is_text() {
         for of_store in checks.chunk_by(|a, b| a.store == b.store) {

@@ -49,7 +49,13 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         anyhow::bail!(CliError::usage("--replication is for Cassandra", cure));
     }
     if let Some(key_file) = &args.key_file {
-        offline::install_key(&args.place.installation(session)?, key_file)?;
+        let installation = args.place.installation(session)?;
+        if installation.config.store != stores {
+            let mut named = installation.clone();
+            named.config.store = stores.clone();
+            offline::check_key(&named, key_file)?;
+        }
+        offline::install_key(&installation, key_file)?;
     }
     let done = offline::init(&stores, args.replication.as_ref()).await?;
     if session.out.is_text() {

@@ -69,6 +69,28 @@ fn describe_offset(ahead_ms: i64) -> String {
     format!("{} ms {} this machine's", ahead_ms.abs(), if ahead_ms < 0 { "behind" } else { "ahead of" })
 }
 
+/// Checks this machine's key file against a shared store. `None` if there is no such file or store.
+pub fn key_check(of: &super::Installation) -> Option<Check> {
+    let file = of.data.join("key");
+    if !of.config.store.are_shared() || !file.exists() {
+        return None;
+    }
+    let (verdict, result) = match super::check_key(of, &file) {
+        Ok(()) => (CheckStatus::Ok, format!("{} fits this installation", file.display())),
+        Err(error @ Error::WrongKey(_)) => {
+            (CheckStatus::Bad, format!("{error}; {}", error.hint().unwrap_or_default()))
+        }
+        Err(error) => (CheckStatus::Warning, format!("not checked: {error}")),
+    };
+    Some(Check {
+        store: of.config.store.incidents.to_string(),
+        check: "key",
+        result,
+        verdict,
+        details: Map::new(),
+    })
+}
+
 /// Checks every store once. An unreachable store is a failed check, not an error.
 ///
 /// # Errors

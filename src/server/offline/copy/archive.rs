@@ -94,10 +94,10 @@ impl Migration<'_> {
         reading.buffered(CONCURRENT_READS).try_collect().await
     }
 
-    /// State of the source's incidents, from their journal.
+    /// The state in the copied journal. A live source may have moved on since.
     pub(super) async fn state(&self) -> Result<Arc<State>, Error> {
         let log = JournalName::incidents();
-        let replica = Incidents::load(self.from.of(&log).journal()).await?;
+        let replica = Incidents::load(self.to.of(&log).journal()).await?;
         Ok(replica.state)
     }
 }

@@ -9,7 +9,7 @@ use crate::offline::Error;
 use crate::offline::open_stores::OpenStore;
 
 /// Journals copied concurrently.
-const CONCURRENT_JOURNALS: usize = 8;
+pub(super) const CONCURRENT_JOURNALS: usize = 8;
 
 impl Migration<'_> {
     /// Copies every journal of the source, each from where the destination ends.
@@ -83,7 +83,7 @@ impl Migration<'_> {
         }
     }
 
-    async fn append(
+    pub(super) async fn append(
         &self,
         target: &OpenStore,
         log: &JournalName,

@@ -8,6 +8,7 @@
 
 mod archive;
 mod journals;
+mod live;
 mod retry;
 mod seal;
 mod verify;
@@ -90,11 +91,24 @@ pub(super) struct Migration<'a> {
     report: ProgressCallback<'a>,
     clock: SharedClock,
     ids: SharedIds,
+    is_restore: bool,
 }
 
 impl<'a> Migration<'a> {
     pub(super) fn new(from: &'a OpenStores, to: &'a OpenStores, report: ProgressCallback<'a>) -> Self {
-        Self { from, to, report, clock: Arc::new(SystemClock::new()), ids: Arc::new(SystemIds) }
+        Self {
+            from,
+            to,
+            report,
+            clock: Arc::new(SystemClock::new()),
+            ids: Arc::new(SystemIds),
+            is_restore: false,
+        }
+    }
+
+    /// Marks the copy as a restore, so that a server names the right command after an interruption.
+    pub(super) fn restoring(self) -> Self {
+        Self { is_restore: true, ..self }
     }
 
     /// Copies everything, without marks on either side.
@@ -180,7 +194,8 @@ impl<'a> Migration<'a> {
             return Err(Error::NotEmpty(self.to.names.join(", ")));
         }
         let now = self.clock.now();
-        let note = StoreMarker { stores: self.from.names.clone(), at: now.to_iso() };
+        let note =
+            StoreMarker { stores: self.from.names.clone(), at: now.to_iso(), is_restore: self.is_restore };
         for held in &self.to.stores {
             note.write(held.journal(), &JournalName::copying(), self.ids.uuid(now), now).await?;
         }

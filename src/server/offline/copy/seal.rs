@@ -11,7 +11,8 @@ impl Migration<'_> {
     pub(super) async fn seal(&self) -> Result<(), Error> {
         let now = self.clock.now();
         let (moved, copying) = (JournalName::moved(), JournalName::copying());
-        let note = StoreMarker { stores: self.to.names.clone(), at: now.to_iso() };
+        let note =
+            StoreMarker { stores: self.to.names.clone(), at: now.to_iso(), is_restore: self.is_restore };
         for held in &self.from.stores {
             let marking = || note.write(held.journal(), &moved, self.ids.uuid(now), now);
             self.retry(marking).await?;

@@ -1,13 +1,19 @@
-//! Backup, restore and recovery of an installation on PostgreSQL.
+//! Backup and restore on PostgreSQL and Cassandra, and recovery on PostgreSQL.
 //!
-//! Its backups are those of files, so each can be checked, and restored to either kind of store. On their way they pass
-//! through stores in files, which are removed afterwards.
+//! Every backup consists of SQLite files, so it can be verified and restored to any store. The data passes through
+//! temporary SQLite stores in both directions.
 
 use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 
+use pd_base::backoff::Backoff;
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::config::{StoreUrl, Stores};
+use pd_base::ids::SystemIds;
+use pd_store::journal::{self, JournalStore};
 use pd_store::postgres::{Halt, Purpose};
+use pd_store::sqlite::journal::ReadOnlyStore;
 
 use super::backup::{OPEN_ATTEMPTS_MAX, copy_all};
 use super::copy::Migration;
@@ -17,6 +23,13 @@ use super::recover::{Mismatch, find_mismatches, start_epoch, write_cursors};
 use super::restore::replace_files;
 use super::stores::block_on_local;
 use super::{Error, Finding, Installation, Summary, files};
+
+/// A copy from Cassandra fails if a server deletes expired data just as it is read, which is unlikely to happen twice.
+const LIVE_COPY_ATTEMPTS: u32 = 3;
+const LIVE_COPY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(5));
+
+/// While a restore is running, this file in the data directory names the directory with the data that it replaces.
+const REPLACED_POINTER: &str = "restore-replaces";
 
 async fn open(of: &Installation, purpose: Purpose) -> Result<OpenStores, Error> {
     OpenStores::open(&of.config.store, &of.data, Missing::Refuse, purpose).await
@@ -41,10 +54,27 @@ fn in_staging<T>(staging: &Path, work: impl FnOnce() -> Result<T, Error>) -> Res
 /// Fills the directory `to`.
 pub(super) fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
     let staging = to.join("staging");
-    in_staging(&staging, || {
-        files::copy(&of.data.join("key"), &staging.join("key"))?;
-        copy_all(&copy_to_files(of, &staging)?, to)
-    })
+    let attempt = || {
+        in_staging(&staging, || {
+            files::copy(&of.data.join("key"), &staging.join("key"))?;
+            copy_all(&copy_to_files(of, &staging)?, to)
+        })
+    };
+    let mut backoff = LIVE_COPY_BACKOFF;
+    for _ in 1..LIVE_COPY_ATTEMPTS {
+        match attempt() {
+            Err(Error::Truncated { .. } | Error::Store(journal::Error::Damaged(_)))
+                if of.config.store.has_cassandra() =>
+            {
+                block_on_local(async || {
+                    SystemClock::new().sleep(backoff.next_pause(&SystemIds)).await;
+                    Ok(())
+                })?;
+            }
+            result => return result,
+        }
+    }
+    attempt()
 }
 
 /// Copies the stores as of one moment into the directory, as an installation with the default files.
@@ -52,14 +82,16 @@ fn copy_to_files(of: &Installation, to: &Path) -> Result<Installation, Error> {
     let copy = with_stores(of, Stores::from_default(StoreUrl::Sqlite("pd.db".into())), to);
     block_on_local(async || {
         let mut source = open(of, Purpose::Reading).await?;
+        let is_live = of.config.store.has_cassandra();
         for _ in 1..OPEN_ATTEMPTS_MAX {
-            if source.stores.len() == 1 || find_mismatches(&source.by_role()).await?.is_empty() {
+            if is_live || source.stores.len() == 1 || find_mismatches(&source.by_role()).await?.is_empty() {
                 break;
             }
             source = open(of, Purpose::Reading).await?;
         }
         let target = OpenStores::open(&copy.config.store, to, Missing::Create, Purpose::Serving).await?;
-        Migration::new(&source, &target, &|_| ()).duplicate().await
+        let migration = Migration::new(&source, &target, &|_| ());
+        if is_live { migration.duplicate_live().await } else { migration.duplicate().await }
     })?;
     Ok(copy)
 }
@@ -74,7 +106,13 @@ pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<S
         let target = open(of, Purpose::Repairing).await?;
         target.check_no_processes().await?;
         let holds_data = !target.is_unfinished().await.unwrap_or(false) && !target.is_empty().await?;
-        if holds_data && !replace { Err(Error::HoldsData(target.names.join(", "))) } else { Ok(holds_data) }
+        if holds_data && !replace {
+            return Err(Error::HoldsData(target.names.join(", ")));
+        }
+        if !target.is_empty().await? {
+            check_all_nodes_up(&target)?;
+        }
+        Ok(holds_data)
     })?;
     in_staging(&staging, || {
         let unpacked = with_stores(of, stores_of(&manifest), &staging);
@@ -83,20 +121,61 @@ pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<S
         if holds_data || (key.exists() && std::fs::read(&key).ok() != new_key) {
             let aside = of.data.join(format!("replaced-{}", now.as_millis()));
             set_aside(of, &aside, holds_data).map_err(|error| Error::NotSetAside(Box::new(error)))?;
+            if holds_data {
+                let name = aside.file_name().unwrap_or_default();
+                files::write(&of.data.join(REPLACED_POINTER), name.as_encoded_bytes())?;
+                files::sync_dir(&of.data)?;
+            }
         }
         block_on_local(async || {
             let source = open(&unpacked, Purpose::Serving).await?;
             start_epoch(&source.by_role(), now).await?;
-            // First, so that a process which was suspended until now writes nothing into the empty tables.
-            for store in open(of, Purpose::Repairing).await?.on_postgres() {
-                store.resume().await?;
-                store.clear().await?;
-            }
+            clear(&open(of, Purpose::Repairing).await?).await?;
             std::fs::rename(staging.join("key"), &key).map_err(Error::at(&key))?;
             files::sync_dir(&of.data)?;
-            Migration::new(&source, &open(of, Purpose::Serving).await?, &|_| ()).run().await
+            Migration::new(&source, &open(of, Purpose::Serving).await?, &|_| ()).restoring().run().await
         })?;
+        drop(std::fs::remove_file(of.data.join(REPLACED_POINTER)));
         Ok(Summary { path: of.data.clone(), ..summary })
+    })
+}
+
+fn check_all_nodes_up(stores: &OpenStores) -> Result<(), Error> {
+    for store in stores.on_cassandra() {
+        if let Some(node) = store.report().nodes.iter().find(|node| node.info.is_none()) {
+            return Err(Error::NodeDown(node.address.clone()));
+        }
+    }
+    Ok(())
+}
+
+async fn clear(stores: &OpenStores) -> Result<(), Error> {
+    // A new keyspace is left alone, so that it can be restored to while a datacenter is down.
+    if !stores.is_empty().await? {
+        for store in stores.on_cassandra() {
+            store.clear().await?;
+        }
+    }
+    for store in stores.on_postgres() {
+        // First, so that a process which was suspended until now writes nothing into the empty tables.
+        store.resume().await?;
+        store.clear().await?;
+    }
+    Ok(())
+}
+
+/// The store with the incidents journal that a restore replaces, if there is one.
+///
+/// After an interrupted restore, the database holds only a part of the backup. The data that counts was set aside.
+pub(super) fn replaced_journal(of: &Installation) -> Result<Option<Arc<dyn JournalStore>>, Error> {
+    block_on_local(async || {
+        let stores = open(of, Purpose::Reading).await?;
+        if !stores.is_unfinished().await.unwrap_or(false) && !stores.is_empty().await? {
+            return Ok(Some(stores.by_role().incidents));
+        }
+        let Ok(aside) = std::fs::read_to_string(of.data.join(REPLACED_POINTER)) else { return Ok(None) };
+        let store: Arc<dyn JournalStore> = Arc::new(ReadOnlyStore::open(&of.data.join(aside).join("pd.db"))?);
+        Ok(Some(store))
     })
 }
 
