@@ -76,6 +76,9 @@ impl Error {
         match self {
             Self::ListenForMail { .. } => Some("choose another address with `[smtp] listen`".to_owned()),
             Self::NewerFormat(_) | Self::Oidc(_) | Self::Calls(_) => None,
+            Self::BackupDir { .. } => {
+                Some("create it for the server's user, or change `dir` in [backup]".to_owned())
+            }
             Self::Halted(_) => Some("start it again, unless a supervisor does".to_owned()),
             Self::UnwantedSocket(_) => {
                 Some("give `ListenStream` in the socket's unit the port of `listen`".to_owned())

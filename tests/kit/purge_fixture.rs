@@ -97,7 +97,13 @@ fn handle<S: Stage>()
     let (local, inputs) = mpsc::channel(1024);
     let landmarks = watch::channel(Arc::default()).1;
     let halt = mpsc::channel(1).0;
-    (publish, publish_state, Handle { replica, state, status, local, history: landmarks, halt }, inputs)
+    let (_, synced_at) = watch::channel(Duration::ZERO);
+    (
+        publish,
+        publish_state,
+        Handle { replica, state, status, synced_at, local, history: landmarks, halt },
+        inputs,
+    )
 }
 
 impl Fixture {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
-use pd_base::lock::Mutex;
+use pd_base::mutex::Mutex;
 use tokio::sync::watch;
 
 use super::{WakeReason, Wakeup};

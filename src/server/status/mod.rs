@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use pd_base::clock::SharedClock;
 use pd_base::config::{StoreUrl, Stores};
-use pd_base::lock::Mutex;
+use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
 use pd_channels::Transports;
 use pd_domain::format;

@@ -42,6 +42,8 @@ mod tests {
     fn only_what_every_node_has_said_counts() {
         let node = |address: &str, paxos: &str| {
             let said = NodeInfo {
+                auth_consistency: String::new(),
+                is_scylla: false,
                 version: "5.0.6".to_owned(),
                 paxos: paxos.to_owned(),
                 commitlog_sync: "batch".to_owned(),

@@ -10,7 +10,8 @@ use uuid::Uuid;
 async fn marks_are_set_once_and_refuse() {
     let store = MemoryStore::new().handle(0);
     assert_eq!(find_unusable(&store).await, Ok(None));
-    let note = |to: &str| StoreMarker { stores: vec![to.to_owned()], at: "then".to_owned() };
+    let note =
+        |to: &str| StoreMarker { stores: vec![to.to_owned()], at: "then".to_owned(), is_restore: false };
     let write = async |mark: JournalName, to: &str, id| {
         note(to).write(&store, &mark, Uuid::from_u128(id), Timestamp::EPOCH).await
     };

@@ -64,7 +64,7 @@ async fn what_came_until_the_source_was_closed_goes_along() {
         panic!("not begun")
     };
     let names = ["b-doors.db", "b.db"].map(|file| format!("sqlite:{}", data.join(file).display()));
-    let note = StoreMarker { stores: names.to_vec(), at: begun.at };
+    let note = StoreMarker { stores: names.to_vec(), at: begun.at, is_restore: false };
     for store in [&source, &stages] {
         note.write(store, &JournalName::moved(), entry(1).id, entry(1).at).await.unwrap();
     }
@@ -105,7 +105,7 @@ async fn a_destination_that_holds_something_else_is_refused() {
     let (a, b) = (stores("sqlite:pd.db"), stores("sqlite:b.db"));
     create_installation(three.path()).await;
     let doubtful = open(three.path(), "b.db");
-    let note = StoreMarker { stores: Vec::new(), at: String::new() };
+    let note = StoreMarker { stores: Vec::new(), at: String::new(), is_restore: false };
     note.write(&doubtful, &JournalName::copying(), entry(1).id, entry(1).at).await.unwrap();
     let doors = open(three.path(), "b-doors.db");
     let name = log("door/aa/commands");
