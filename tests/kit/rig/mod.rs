@@ -1,6 +1,7 @@
 //! Runs the real binary: a server with its own home directory, requests to it, kills and power cuts.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+pub mod balancer;
 pub mod browser;
 pub mod chromium;
 mod clock;
@@ -16,6 +17,7 @@ pub mod rng;
 pub mod screen;
 pub mod smtp;
 pub mod system;
+mod topology;
 
 use std::net::IpAddr;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -58,6 +60,7 @@ pub struct Rig {
     program: String,
     power: Option<SyncTracker>,
     server: Option<Server>,
+    pair: Option<topology::Pair>,
     context: Context,
 }
 
@@ -119,6 +122,7 @@ impl Rig {
             program: crate::program(),
             power: None,
             server: None,
+            pair: None,
             context: Context::default(),
         }
     }
@@ -135,7 +139,10 @@ impl Rig {
 
     /// Keeps the present address from the next start on.
     pub fn keep_address(&mut self) {
-        self.address = Some(self.context.address.clone());
+        // A load balancer's address never changes.
+        if self.pair.is_none() {
+            self.address = Some(self.context.address.clone());
+        }
     }
 
     /// Replaces the configuration from the next start on.
@@ -182,7 +189,7 @@ impl Rig {
 
     /// Starts the server without waiting for it, except until the power-cut shim is loaded.
     pub fn spawn(&mut self) {
-        let mut command = self.serve_command();
+        let mut command = self.serve_command(&self.data);
         if let Some(power) = &self.power {
             command.envs(power.env());
         }
@@ -208,6 +215,7 @@ impl Rig {
 
     /// Like [`up`](Self::up), but returns the server's output if it does not start.
     pub fn try_up(&mut self) -> Result<(), String> {
+        self.apply_topology();
         self.listen()?;
         if self.context.token.is_empty() {
             // Bootstrapping an installation on a cluster takes a while.
@@ -225,7 +233,7 @@ impl Rig {
         let is_loading = |answer: Response| String::from_utf8_lossy(&answer.body).contains("is being read");
         let ready =
             ready && (!is_release || poll(START_TIMEOUT, || !self.try_get("/users").is_ok_and(is_loading)));
-        if ready { Ok(()) } else { Err(format!("never ready\n{}", self.output())) }
+        if ready { self.start_second_server() } else { Err(format!("never ready\n{}", self.output())) }
     }
 
     /// Reads token and routing key from the context that the first start has created.
@@ -268,7 +276,7 @@ impl Rig {
 
     /// The server's output since its last start.
     pub fn output(&self) -> String {
-        self.server.as_ref().map(Server::said).unwrap_or_default()
+        self.server.iter().chain(self.second_server()).map(Server::said).collect()
     }
 
     /// A `pd` command that sees no settings of this machine.
@@ -306,15 +314,17 @@ impl Rig {
             .current_dir(home);
     }
 
-    fn serve_command(&self) -> Command {
+    fn serve_command(&self, data: &Path) -> Command {
         let pd = self.program.as_str();
         let (mut command, listen) = match &self.stand {
             Some(stand) => ((stand.command)(pd), format!("{}:0", stand.address)),
             None => (Command::new(pd), self.address.clone().unwrap_or_else(|| "127.0.0.1:0".to_owned())),
         };
         self.isolate(&mut command);
-        command.arg("serve").arg("--data").arg(&self.data).args(["--listen", &listen]);
-        if let Some(config) = &self.config {
+        command.arg("serve").arg("--data").arg(data).args(["--listen", &listen]);
+        let store = self.pair.as_ref().map(|pair| pair.store_config.as_str());
+        if self.config.is_some() || store.is_some() {
+            let config: String = self.config.as_deref().into_iter().chain(store).collect();
             let path = self.home.path().join("pd.toml");
             std::fs::write(&path, config).unwrap();
             command.arg("--config").arg(path);
@@ -423,6 +433,10 @@ impl Rig {
     /// Waits until the server commits nothing any more: a sync that fails halfway ends the process.
     pub fn wait_until_idle(&self) {
         let commits = || {
+            if self.pair.is_some() {
+                let stages = self.get("/status").json()["status"]["stages"].take();
+                return format!("{} {}", stages[0]["position"], stages[1]["position"]);
+            }
             let metrics = String::from_utf8(self.get("/metrics").body).unwrap();
             metrics.lines().find(|line| line.starts_with("pd_store_commits")).unwrap().to_owned()
         };
@@ -435,6 +449,7 @@ impl Rig {
 
     /// Kills the server with SIGKILL and waits until the process is gone.
     pub fn kill9(&mut self) {
+        drop(self.take_second_server());
         self.server.take().expect("a server is up").kill();
     }
 
@@ -445,6 +460,9 @@ impl Rig {
 
     /// Sends SIGTERM and waits for the end. Returns the exit code.
     pub fn term(&mut self) -> Option<i32> {
+        if let Some(second) = self.take_second_server() {
+            second.term(STOP_TIMEOUT);
+        }
         self.server.take().expect("a server is up").term(STOP_TIMEOUT)
     }
 

@@ -70,6 +70,15 @@ impl Screen {
         self.parser.lock().unwrap().screen().contents()
     }
 
+    /// A copy of the screen with its colors, to draw on another terminal.
+    pub(crate) fn snapshot(&self) -> vt100::Screen {
+        self.parser.lock().unwrap().screen().clone()
+    }
+
+    pub(crate) fn has_exited(&mut self) -> bool {
+        self.child.try_wait().unwrap().is_some()
+    }
+
     /// Whether the program uses the alternate screen, rather than the shell's.
     pub fn is_full_screen(&self) -> bool {
         self.parser.lock().unwrap().screen().alternate_screen()
