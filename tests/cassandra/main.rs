@@ -1,6 +1,7 @@
 //! The Cassandra tier: the store and several servers on five real nodes. `docs/testing.md` lists what it needs.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod backups;
 mod cleanup;
 mod cluster;
 mod conformance;

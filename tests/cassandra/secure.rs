@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use pd_kit::authority::Authority;
 use pd_kit::cluster::{Cluster, Member, Speed, cql, fetch};
+use pd_kit::office::has;
 use pd_kit::rig::{Rig, poll};
 
 /// How long the node may take to create its first user.
@@ -70,13 +71,12 @@ fn pd_logs_in_and_shows_its_certificate() {
     };
     let said = refused(&own);
     assert!(said.contains("SELECT"), "{said}");
-    for grant in [
-        "GRANT SELECT ON KEYSPACE secure TO pd",
-        "GRANT MODIFY ON KEYSPACE secure TO pd",
-        "GRANT SELECT ON KEYSPACE system_views TO pd",
-    ] {
-        execute(grant).unwrap();
-    }
+    execute("GRANT SELECT ON KEYSPACE secure TO pd").unwrap();
+    execute("GRANT MODIFY ON KEYSPACE secure TO pd").unwrap();
+    has(&refused(&own), &["GRANT SELECT ON KEYSPACE system_views"]);
+    put("anonymous.toml", &format!("[store]\ndefault = {url:?}"));
+    has(&refused("anonymous.toml"), &["Cassandra requires a login"]);
+    execute("GRANT SELECT ON KEYSPACE system_views TO pd").unwrap();
     // A node reloads permissions every two seconds.
     let mut said = String::new();
     let granted = poll(INCIDENT_TIMEOUT, || {

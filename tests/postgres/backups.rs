@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use pd_kit::bench::server::page_by_webhook;
 use pd_kit::doubles::http;
+use pd_kit::office::has;
 use pd_kit::postgres::{shared, url};
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::{Rig, event};
@@ -93,4 +94,44 @@ fn a_backup_under_load_is_restored_to_postgres_and_to_files() {
         assert_eq!(hook.wait_for(3 + number, TIMEOUT).len(), 3 + number);
     }
     assert!(hook.requests()[2..].iter().all(|page| String::from_utf8_lossy(&page.body).contains("restored")));
+}
+
+#[test]
+fn an_interrupted_restore_revokes_only_the_tokens_that_were_revoked() {
+    let server = shared();
+    let schema = server.new_schema();
+    let mut rig = Rig::prepare(&configuration(&url(&[server.address], &schema)));
+    rig.add_arguments(&["--init"]);
+    rig.up();
+    rig.ok(&["key", "create", "still-valid"]);
+    let leaked = rig.ok(&["key", "create", "leaked", "--jq", ".id"]);
+    assert_eq!(offline(&rig, &["backup", "backup"]).0, 0);
+    rig.rest("DELETE", &format!("/tokens/{}", leaked.trim()), None);
+    assert_eq!(rig.term(), Some(0));
+
+    // The constraint stops the restore after the first entries of each journal.
+    server.sql(&format!("DELETE FROM {schema}.process"));
+    server.sql(&format!("ALTER TABLE {schema}.entry ADD CONSTRAINT interrupt CHECK (seq < 3) NOT VALID"));
+    let restore = ["restore", "backup", "--replace", "--revoke-tokens"];
+    assert_eq!(offline(&rig, &restore).0, 1);
+    has(&rig.try_up().unwrap_err(), &["run `pd restore` again"]);
+
+    server.sql(&format!("ALTER TABLE {schema}.entry DROP CONSTRAINT interrupt"));
+    let (code, output) = offline(&rig, &restore);
+    assert!(code == 0 && output.contains("leaked") && !output.contains("still-valid"), "{output}");
+    rig.up();
+    let tokens = rig.ok(&["key", "list"]);
+    assert!(tokens.contains("still-valid") && !tokens.contains("leaked"), "{tokens}");
+}
+
+#[test]
+fn config_check_rejects_a_backup_directory_that_cannot_be_created() {
+    let rig = Rig::prepare("");
+    let file = rig.secret_file("file", "");
+    rig.secret_file(
+        "pd.toml",
+        &format!("{}[backup]\ndir = '{file}/backups'", configuration(&shared().new_url())),
+    );
+    let (code, output) = offline(&rig, &["config", "check"]);
+    assert!(code == 1 && output.contains("cannot write backups"), "{output}");
 }

@@ -5,6 +5,8 @@
 mod backups;
 mod conformance;
 mod failover;
+mod health;
+mod load_balancer;
 mod servers;
 mod surroundings;
 mod unreplicated;

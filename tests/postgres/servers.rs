@@ -163,7 +163,8 @@ fn two_servers_begin_at_once_with_a_key_that_was_made_for_them() {
     assert_eq!(founders(), 1);
 
     let other = rigs[0].secret_file("other", &"A".repeat(43));
-    assert_eq!(offline(&rigs[0], &["store", "init", "--key-file", &other]).0, 0);
-    let kept = rigs[0].shell("cat data/key.replaced-*").stdout;
+    let (code, output) = offline(&rigs[0], &["store", "init", "--key-file", &other]);
+    assert!(code == 1 && output.contains("wrong key"), "{output}");
+    let kept = std::fs::read(rigs[0].data().join("key")).unwrap();
     assert_eq!(kept, std::fs::read(key).unwrap());
 }

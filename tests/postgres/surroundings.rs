@@ -53,7 +53,7 @@ fn tls_is_verified_and_the_password_comes_from_a_file() {
         fs::write(server.machine.path("new"), text).unwrap();
         server.machine.run(&format!("install -m 600 new primary/{name}"));
     };
-    let show_certificate = |name: &str| {
+    let show_certificate = |authority: &Authority, name: &str| {
         let (certificate, key) = authority.sign(name);
         install("server.crt", &certificate);
         install("server.key", &key);
@@ -78,9 +78,9 @@ fn tls_is_verified_and_the_password_comes_from_a_file() {
         "pg_hba.conf",
         "host all postgres 127.0.0.0/8 trust\nhostssl all pd 127.0.0.0/8 scram-sha-256 clientcert=verify-ca\n",
     );
-    show_certificate("other.example");
+    show_certificate(&authority, "other.example");
     refused(&settings(&ca, "s3cret"), "not valid for name");
-    show_certificate(&server.address.to_string());
+    show_certificate(&authority, &server.address.to_string());
     refused(
         &settings(&rig.secret_file("other.pem", &Authority::generate().pem()), "s3cret"),
         "invalid peer certificate",
@@ -101,6 +101,57 @@ fn tls_is_verified_and_the_password_comes_from_a_file() {
     let serving = Rig::start_with(&settings);
     open_incident(&serving, "secure");
     assert!(!(serving.output() + &serving.ok(&["status"])).contains("s3cret"));
+
+    // Everything is rotated under the running server.
+    let renewed = Authority::generate();
+    let (certificate, key) = renewed.sign("pd");
+    for (name, text) in
+        [("ca.pem", &*renewed.pem()), ("pd.pem", &certificate), ("pd.key", &key), ("password", "new")]
+    {
+        rig.secret_file(name, text);
+    }
+    server.sql("ALTER ROLE pd PASSWORD 'new'");
+    install("ca.crt", &renewed.pem());
+    show_certificate(&renewed, &server.address.to_string());
+    open_incident(&serving, "rotated");
+
+    let connects = |settings: &str| {
+        let (code, output) = with_configuration(&rig, settings, &["store", "init"]);
+        assert_eq!(code, 0, "{output}");
+    };
+    connects(&settings.replace(&url, &format!("{url}&channel_binding=require")));
+    show_certificate(&renewed, "other.example");
+    refused(&settings.replace(&url, &format!("{url}&sslmode=verify-ca")), "tls_verify");
+    connects(&format!("{settings}tls_verify = 'ca'"));
+    show_certificate(&authority, "other.example");
+    refused(&format!("{settings}tls_verify = 'ca'"), "invalid peer certificate");
+    connects(&format!("{settings}tls_verify = 'none'"));
+}
+
+#[test]
+fn a_server_connects_through_a_unix_socket_with_libpq_parameters() {
+    let server = Server::start();
+    fs::write(
+        server.data().join("pg_hba.conf"),
+        "local all all trust\nhost all postgres 127.0.0.0/8 trust\n",
+    )
+    .unwrap();
+    server.sql("CREATE ROLE \"pd@ops\" LOGIN; CREATE SCHEMA pd AUTHORIZATION \"pd@ops\"");
+    // This also reloads pg_hba.conf.
+    server.set("fsync", "off");
+    let parameters = "application_name=pager&connect_timeout=10&target_session_attrs=read-write";
+    let url =
+        format!("postgres://pd%40ops@/pd?host={}&port={PORT}&{parameters}", server.socket_dir().display());
+    let mut rig = Rig::prepare(&configuration(&url).replace("\"none\"", "'storage'"));
+    rig.add_arguments(&["--init"]);
+    rig.up();
+    open_incident(&rig, "local");
+    assert_eq!(
+        server.sql("SELECT DISTINCT usename FROM pg_stat_activity WHERE application_name = 'pager'"),
+        "pd@ops"
+    );
+    let (code, output) = offline(&rig, &["store", "check"]);
+    assert!(code == 0 && output.contains("`fsync` is off"), "{output}");
 }
 
 #[test]

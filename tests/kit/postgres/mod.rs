@@ -202,12 +202,20 @@ impl Server {
         self.machine.path(self.name)
     }
 
+    /// Outside the data directory, from which a base backup would copy the socket's lock file.
+    pub fn socket_dir(&self) -> PathBuf {
+        self.machine.path(&format!("{}-socket", self.name))
+    }
+
     /// Starts it, and waits until it answers.
     pub fn up(&self) {
+        self.machine.run(&format!("mkdir -p {}", self.socket_dir().display()));
         let (name, address) = (self.name, self.address);
-        let settings =
-            "-c unix_socket_directories= -c dynamic_shared_memory_type=mmap -c shared_buffers=32MB";
-        let command = format!("postgres -D {name} -h {address} -p {PORT} {settings}");
+        let settings = "-c dynamic_shared_memory_type=mmap -c shared_buffers=32MB";
+        let command = format!(
+            "postgres -D {name} -h {address} -p {PORT} -k {} {settings}",
+            self.socket_dir().display()
+        );
         *self.process.lock().unwrap() = Some(self.machine.spawn(name, &command));
         assert!(
             poll(TIMEOUT, || psql(address, "postgres", "SELECT").is_ok()),

@@ -1,0 +1,49 @@
+//! Two servers behind a load balancer that alternates between them on every request.
+
+use pd_kit::postgres::shared;
+use pd_kit::rig::Rig;
+use pd_kit::rig::browser::Browser;
+use pd_kit::rig::http::Connection;
+use serde_json::{Value, json};
+
+#[test]
+fn writes_sign_ins_and_revocations_take_effect_on_the_next_request() {
+    let mut rig = Rig::prepare("");
+    rig.use_two_servers(&shared().new_url());
+    rig.up();
+    let node = || rig.get("/status").json()["status"]["node"].take();
+    assert_ne!(node(), node());
+    let on_both = |path: &str, token: &str| {
+        [(); 2].map(|()| {
+            Connection::open(&rig.context().address)
+                .unwrap()
+                .request("GET", path, token, None)
+                .unwrap()
+                .status
+        })
+    };
+
+    // Each round makes an odd number of requests, so the writes alternate between the servers.
+    for round in 0..10 {
+        let team = rig.rest("POST", "/teams", Some(&json!({"team": {"name": format!("team {round}")}})));
+        assert_eq!(
+            on_both(&format!("/teams/{}", team["team"]["id"].as_str().unwrap()), &rig.context().token),
+            [200; 2]
+        );
+    }
+    for round in 0..4 {
+        let token: Value = serde_json::from_str(&rig.ok(&["key", "create", "ci", "-o", "json"])).unwrap();
+        let secret = token["token"].as_str().unwrap_or_else(|| panic!("{token}"));
+        assert_eq!(on_both("/services", secret), [200; 2]);
+        rig.rest("DELETE", &format!("/tokens/{}", token["id"].as_str().unwrap()), None);
+        assert_eq!(on_both("/services", secret), [401; 2]);
+
+        let link =
+            rig.ok(&["user", "invite", &format!("user{round}@example.org"), "--print", "--jq", ".url"]);
+        assert!(link.starts_with(&rig.url()), "{link}");
+        let mut browser = Browser::default();
+        let invitation = browser.open(link.trim());
+        browser.press(&invitation, "", &[]).shows(200, &["Page somebody"]);
+    }
+    assert!(!rig.output().contains("00000000-0000"), "{}", rig.output());
+}
