@@ -17,6 +17,9 @@ spec:
       labels: {{- include "pd.labels" . | nindent 8 }}
       annotations:
         checksum/config: {{ .Values.config | sha256sum }}
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -33,28 +36,52 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
-      {{- if gt (int .Values.replicas) 1 }}
+      {{- range $key := list "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" "affinity" }}
+      {{- with index $.Values $key }}
+      {{ $key }}: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- end }}
+      {{- if and (gt (int .Values.replicas) 1) (not .Values.affinity) }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {{- include "pd.labels" . | nindent 18 }}
-      initContainers:
-        - name: init
-          args: [store, init, --key-file, /etc/pd/secrets/key]
-          {{- include "pd.container" . | nindent 10 }}
       {{- end }}
       containers:
         - name: pd
-          {{- include "pd.container" . | nindent 10 }}
+          image: "{{ required "set image.repository to where you have pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          {{- if $shared }}
+          args: [serve, --init{{ if .Values.secret }}, --key-file, /etc/pd/secrets/key{{ end }}]
+          {{- end }}
+          {{- range $key := list "env" "envFrom" "resources" "startupProbe" "livenessProbe" "readinessProbe" }}
+          {{- with index $.Values $key }}
+          {{ $key }}: {{- toYaml . | nindent 12 }}
+          {{- end }}
+          {{- end }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: data
+              mountPath: /data
+            - name: config
+              mountPath: /etc/pd/pd.toml
+              subPath: pd.toml
+            {{- if .Values.secret }}
+            - name: secrets
+              mountPath: /etc/pd/secrets
+              readOnly: true
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - name: http
               containerPort: 7433
-          # Not /health: while a full disk refuses events, people must still be able to acknowledge.
-          readinessProbe:
-            tcpSocket:
-              port: http
       volumes:
         - name: config
           configMap:
@@ -63,6 +90,9 @@ spec:
         - name: secrets
           secret:
             secretName: {{ .Values.secret }}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:
