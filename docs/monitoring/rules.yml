@@ -19,7 +19,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "pd on {{ $labels.instance }} accepts no events"
+          summary: "pd on {{ $labels.instance }} cannot page"
       - alert: PdStageStopped
         expr: pd_stage_stopped == 1
         labels: {severity: critical}
