@@ -1,12 +1,13 @@
 //! Files: locks, synced writes, digests.
 
-use std::fs::{self, DirBuilder, File, TryLockError};
+use std::fs::{self, DirBuilder, File};
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
 use data_encoding::HEXLOWER;
 use pd_base::disk;
+use pd_base::lockfile::{LockError, Lockfile};
 use sha2::{Digest as _, Sha256};
 
 use super::Error;
@@ -16,15 +17,12 @@ pub(super) fn create_dir(path: &Path) -> Result<(), Error> {
     DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(Error::at(path))
 }
 
-/// Takes the lock that a server holds while it runs; dropping the file releases it.
-pub(super) fn lock(path: &Path) -> Result<File, Error> {
-    let file =
-        File::options().create(true).truncate(false).write(true).open(path).map_err(Error::at(path))?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(Error::InUse(path.to_owned())),
-        Err(TryLockError::Error(reason)) => Err(Error::File { path: path.to_owned(), reason }),
-    }
+/// Takes the lock that a server holds while it runs; dropping the result releases it.
+pub(super) fn lock(path: &Path) -> Result<Lockfile, Error> {
+    Lockfile::acquire(path).map_err(|error| match error {
+        LockError::Held(_) => Error::InUse(path.to_owned()),
+        LockError::Io(reason) => Error::File { path: path.to_owned(), reason },
+    })
 }
 
 /// Writes and syncs a file that only its owner may read.
