@@ -113,6 +113,8 @@ fn platform_specific_code_is_in_one_module() {
 #[test]
 fn no_datacenter_decides_alone() {
     let all = ["src", "benches"].into_iter().flat_map(sources);
+    // This file sends no statements. It warns about the level that the nodes use for their own permission checks.
+    let all = all.filter(|source| source.path != "src/server/offline/check/cluster.rs");
     none(all.flat_map(|source| local(&source)).collect());
 }
 

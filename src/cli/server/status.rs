@@ -97,7 +97,10 @@ fn describe(status: &Status, place: &str, moment: &TimeFormat) -> String {
     for store in &process.stores {
         let state = match &store.error {
             None => "ok".to_owned(),
-            Some(error) if process.health.why_not.contains(error) => Tone::Bad.paint("unavailable"),
+            // A database outage affects every store, and its cause is already on the second line.
+            Some(error) if process.shares_store() && process.health.why_not.contains(error) => {
+                Tone::Bad.paint("unavailable")
+            }
             Some(error) => Tone::Bad.paint(&escape(error)),
         };
         let nodes = cluster::nodes_line(store);

@@ -1,5 +1,6 @@
 //! Nodes and processes of a cluster in `pd status`.
 
+use pd_base::time::Timestamp;
 use pd_wire::status::{ProcessReport, Status, Store};
 
 use crate::output::{TimeFormat, Tone, escape};
@@ -42,6 +43,9 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &Ti
     }
     let state = if process.health.ready { Tone::Good.paint("ready") } else { Tone::Bad.paint("not ready") };
     let this = if is_this { " (this one)" } else { "" };
+    let report_age = Timestamp::parse(&report.told_at)
+        .filter(|_| !is_this)
+        .map_or(0.0, |at| status.time().since(at).as_secs_f64());
     let mut out = format!(
         "process {}{this}: {state}; pd {}, up since {}\n",
         escape(&process.node),
@@ -60,7 +64,9 @@ pub(super) fn process_lines(report: &ProcessReport, status: &Status, moment: &Ti
             age if age > 0.0 => format!(", oldest work {age:.1}s old"),
             _ => String::new(),
         };
-        let replica = stage.replica_age_seconds.map_or(String::new(), |age| format!(", as of {age:.1}s ago"));
+        let replica = stage
+            .replica_age_seconds
+            .map_or(String::new(), |age| format!(", as of {:.1}s ago", age + report_age));
         out += &format!("  {name} at {}{replica}: {does}{oldest}\n", stage.position);
     }
     if !is_this {
