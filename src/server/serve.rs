@@ -47,6 +47,7 @@ use crate::listen::start_gate::StartGate;
 use crate::startup::bootstrap::BootstrapResult;
 use crate::startup::data_dir::DataDir;
 use crate::startup::format_upgrade::FormatUpgrade;
+use crate::startup::key_guard::KeyGuard;
 use crate::startup::{local_tokens, startup_secrets};
 use crate::status::load::Load;
 use crate::status::local_monitor_host;
@@ -167,6 +168,7 @@ struct Server {
     incidents: Handle<Incidents>,
     /// `None` on SQLite.
     barrier: Option<ReadBarrier>,
+    key_guard: KeyGuard,
     sender: Sender,
     events: EventIntake,
     commands: CommandIntake,
@@ -300,6 +302,7 @@ impl Server {
             url,
             incidents,
             barrier,
+            key_guard: KeyGuard::default(),
             sender,
             events,
             commands,
@@ -377,6 +380,7 @@ impl Server {
             commands: self.commands.clone(),
             contexts: options.contexts.clone(),
             url: self.url.clone(),
+            key_guard: self.key_guard.clone(),
             epoch: self.epoch.clone(),
             problem: self.problem.clone(),
         };

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pd_kit::bench::server::page_by_webhook;
 use pd_kit::doubles::http;
 use pd_kit::office::has;
 use pd_kit::postgres::{Server, shared, url};
@@ -11,8 +12,12 @@ use pd_wire::status::STALE_HEADER;
 
 use super::{TIMEOUT, configuration, offline, open_incident, triggered};
 
+fn heartbeat(watcher: &http::Server) -> String {
+    format!("[watch]\nheartbeat = {:?}\nheartbeat_every = '1s'\n", watcher.url())
+}
+
 fn prepare(node: &str, url: &str, watcher: &http::Server) -> Rig {
-    let watch = format!("[watch]\nheartbeat = {:?}\nheartbeat_every = '1s'\n", watcher.url());
+    let watch = heartbeat(watcher);
     let mut rig = Rig::prepare(&format!("node = {node:?}\n{}{watch}", configuration(url)));
     rig.add_arguments(&["--init"]);
     rig
@@ -57,8 +62,14 @@ fn a_wrong_key_and_a_crashed_server_are_reported() {
     assert_unhealthy(&second, &watchers[1], "wrong key");
     assert!(watchers[1].requests().is_empty());
     assert_eq!(second.get("/health?check=intake").status, 200);
-    let (code, output) = offline(&second, &["store", "check"]);
-    assert!(code == 1 && output.contains("wrong key"), "{output}");
+    for command in [["store", "check"], ["store", "rotate-key"], ["backup", "backup"]] {
+        let (code, output) = offline(&second, &command);
+        assert!(code == 1 && output.contains("wrong key"), "{command:?}: {output}");
+    }
+    let invitation = second.pd(&["user", "invite", "new@example.org", "--print"]);
+    has(&String::from_utf8_lossy(&invitation.stderr), &["wrong key"]);
+    assert!(!first.ok(&["user", "list"]).contains("new"));
+    has(&second.get("/login").to_string(), &["503", "wrong key"]);
     first.wait_until("an incident about the key", TIMEOUT, || {
         triggered(&first).contains("server two cannot page")
     });
@@ -79,6 +90,48 @@ fn a_wrong_key_and_a_crashed_server_are_reported() {
     });
     let (code, output) = run(&first, "doctor");
     assert!(code == Some(1) && output.contains("two is down"), "{output}");
+}
+
+#[test]
+fn a_running_server_that_misses_a_key_rotation_holds_its_pages() {
+    let url = shared().new_url();
+    let [watcher, contact, pager] = [(); 3].map(|()| http::Server::start());
+    let webhooks = "[deliver.webhook]\nallow = '127.0.0.1'\n";
+    let mut first = Rig::prepare(&format!("node = 'one'\n{}{webhooks}", configuration(&url)));
+    first.add_arguments(&["--init"]);
+    first.up();
+    page_by_webhook(&first, &pager.url());
+    assert_eq!(offline(&first, &["backup", "old-key"]).0, 0);
+    let contacts = format!("contact_webhook = {:?}\nblind_after = '1s'\n", contact.url());
+    let mut second = Rig::prepare(&format!(
+        "node = 'two'\n{}{webhooks}{}{contacts}",
+        configuration(&url),
+        heartbeat(&watcher)
+    ));
+    let key = first.data().join("key");
+    second.add_arguments(&["--key-file", key.to_str().unwrap()]);
+    second.use_credentials_of(first.context());
+    second.up();
+
+    assert_eq!(offline(&first, &["store", "rotate-key"]).0, 0);
+    assert_eq!(offline(&first, &["store", "rotate-key", "--finish"]).0, 0);
+    first.restart();
+    assert_unhealthy(&second, &watcher, "wrong key");
+    let mentions = |server: &http::Server, text| {
+        server.requests().iter().any(|request| request.json().to_string().contains(text))
+    };
+    second.wait_until("the contact is notified", TIMEOUT, || mentions(&contact, "wrong key"));
+    first.kill9();
+    open_incident(&second, "held");
+    second.restart();
+    second.wait_until("the page is sent", TIMEOUT, || mentions(&pager, "disk of held"));
+
+    // An older backup must not bring back the old key, which the other servers no longer match.
+    let rotated = std::fs::read(&key).unwrap();
+    first.secret_file("pd.toml", &configuration(&shared().new_url()));
+    assert_eq!(offline(&first, &["store", "init"]).0, 0);
+    assert_eq!(offline(&first, &["restore", "old-key"]).0, 0);
+    assert_eq!(std::fs::read(&key).unwrap(), rotated);
 }
 
 #[test]

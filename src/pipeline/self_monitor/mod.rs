@@ -132,8 +132,9 @@ impl SelfMonitor {
                 let alert = outage_detector::loss_alert(&self.settings.node, loss, self.clock.now());
                 return self.send_outage_alert(&alert).await;
             }
-            if let Some(lasted) = blind.update(self.clock.monotonic(), seen.failing.is_some()) {
-                let reason = seen.failing.as_deref().unwrap_or_default();
+            let problem = seen.failing.as_deref().or(seen.permanent_problem.as_deref());
+            if let Some(lasted) = blind.update(self.clock.monotonic(), problem.is_some()) {
+                let reason = problem.unwrap_or_default();
                 self.send_outage_alert(&outage_detector::outage_alert(
                     &self.settings.node,
                     reason,

@@ -73,14 +73,14 @@ impl OutageDetector {
 pub(crate) fn outage_alert(node: &str, reason: &str, lasted: Duration, at: Timestamp) -> OutageAlert {
     let seconds = lasted.as_secs();
     let text = format!(
-        "pd is blind on {node}: for {seconds} s it has not been able to store anything.\n\
+        "pd is blind on {node}: for {seconds} s it has not been able to page.\n\
          \n\
          The reason: {reason}\n\
          \n\
-         Events that are sent to this process wait, or are refused with an error. What it had accepted before is safe. \
+         Events that are sent to this process may be delayed or rejected. What it had accepted before is safe. \
          While this lasts, this process pages nobody: check it now.\n\
          \n\
-         Run `pd status` against it, and repair its store.\n\
+         Run `pd status` against it for details.\n\
          \n\
          The process itself sends this message, outside of all incidents, to the contact in its configuration. Each \
          process that is blind sends one, after a random delay: several such messages are about several processes. It \

@@ -23,6 +23,8 @@ use pd_store::journal;
 use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
 use tokio::sync::watch;
 
+use crate::startup::key_guard::{self, KeyGuard};
+
 pub(super) struct RawEventSource(pub(super) RawEvents);
 
 impl api::EventSource for RawEventSource {
@@ -70,6 +72,7 @@ impl api::Drills for DrillService {
 
 pub(super) struct CommandSubmitter {
     pub(super) intake: CommandIntake,
+    pub(super) key_guard: KeyGuard,
     pub(super) keyring: Arc<Keyring>,
 }
 
@@ -87,6 +90,12 @@ impl api::Commands for CommandSubmitter {
                 }
             }
             let retry_after = || Duration::from_secs(self.intake.retry_after());
+            if self.key_guard.blocks(&ask) {
+                return Err(api::SubmitError::Unavailable {
+                    reason: key_guard::REASON.to_owned(),
+                    retry_after: retry_after(),
+                });
+            }
             self.intake.submit(actor, idempotency_key, ask).await.map_err(|error| match error {
                 SubmitError::Pending { id } => api::SubmitError::Pending { id },
                 SubmitError::Refused(IngestError::Overloaded) => {

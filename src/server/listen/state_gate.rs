@@ -11,6 +11,8 @@ use pd_pipeline::incidents::Incidents;
 use pd_pipeline::stage::{Handle, ReadBarrier};
 use pd_wire::status::STALE_HEADER;
 
+use crate::startup::key_guard::{self, KeyGuard};
+
 /// These describe the server itself, and must respond whatever the store does.
 const UNGATED_PATHS: &[&str] = &["/health", "/metrics"];
 
@@ -20,6 +22,7 @@ pub(crate) struct StateGate {
     pub(crate) incidents: Handle<Incidents>,
     /// `None` on SQLite.
     pub(crate) barrier: Option<ReadBarrier>,
+    pub(crate) key_guard: KeyGuard,
 }
 
 impl StateGate {
@@ -43,6 +46,9 @@ async fn respond_when_current(State(gate): State<Arc<StateGate>>, request: Reque
     }
     if let Some(reason) = gate.loading_reason() {
         return unavailable(reason);
+    }
+    if gate.key_guard.blocks_path(request.uri().path()) {
+        return unavailable(key_guard::REASON.to_owned());
     }
     let stale = match &gate.barrier {
         Some(barrier) => barrier.wait().await.err(),

@@ -57,7 +57,9 @@ pub(super) fn backup(of: &Installation, to: &Path) -> Result<Summary, Error> {
     let attempt = || {
         in_staging(&staging, || {
             files::copy(&of.data.join("key"), &staging.join("key"))?;
-            copy_all(&copy_to_files(of, &staging)?, to)
+            let copy = copy_to_files(of, &staging)?;
+            super::check_key(&copy, &of.data.join("key"))?;
+            copy_all(&copy, to)
         })
     };
     let mut backoff = LIVE_COPY_BACKOFF;
@@ -117,8 +119,9 @@ pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<S
     in_staging(&staging, || {
         let unpacked = with_stores(of, stores_of(&manifest), &staging);
         let summary = replace_files(&unpacked, from, false)?;
-        let new_key = std::fs::read(staging.join("key")).ok();
-        if holds_data || (key.exists() && std::fs::read(&key).ok() != new_key) {
+        // After a rotation, the current key file also opens older backups, and the other servers already have it.
+        let keeps_key = super::check_key(&unpacked, &key).is_ok();
+        if holds_data || (key.exists() && !keeps_key) {
             let aside = of.data.join(format!("replaced-{}", now.as_millis()));
             set_aside(of, &aside, holds_data).map_err(|error| Error::NotSetAside(Box::new(error)))?;
             if holds_data {
@@ -131,8 +134,10 @@ pub(super) fn restore(of: &Installation, from: &Path, replace: bool) -> Result<S
             let source = open(&unpacked, Purpose::Serving).await?;
             start_epoch(&source.by_role(), now).await?;
             clear(&open(of, Purpose::Repairing).await?).await?;
-            std::fs::rename(staging.join("key"), &key).map_err(Error::at(&key))?;
-            files::sync_dir(&of.data)?;
+            if !keeps_key {
+                std::fs::rename(staging.join("key"), &key).map_err(Error::at(&key))?;
+                files::sync_dir(&of.data)?;
+            }
             Migration::new(&source, &open(of, Purpose::Serving).await?, &|_| ()).restoring().run().await
         })?;
         drop(std::fs::remove_file(of.data.join(REPLACED_POINTER)));

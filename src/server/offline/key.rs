@@ -24,6 +24,10 @@ pub fn rotate_key(of: &Installation, finish: bool) -> Result<RotationResult, Err
         return Err(Error::NoInstallation(path));
     }
     let is_shared = of.config.store.are_shared();
+    // The operator copies the result to every server, which would overwrite their working keys.
+    if is_shared {
+        check_key(of, &path)?;
+    }
     keeping_owner(of, || Ok(keyring::rotate(&path, is_shared, finish, SystemClock::new().now(), &SystemIds)?))
 }
 

@@ -37,6 +37,7 @@ impl Server {
         let doors_for_events = ingest::router(self.events.clone()).merge(inbound.router());
         let commands: Arc<dyn Commands> = Arc::new(adapters::CommandSubmitter {
             intake: self.commands.clone(),
+            key_guard: self.key_guard.clone(),
             keyring: Arc::clone(&self.data_dir.keyring),
         });
         let ((process, predecessor), token_uses) = (self.publish_status(), Arc::default());
@@ -112,7 +113,11 @@ impl Server {
         tokio::spawn(
             self.serving.clone().run_until_cancelled_owned(pd_api::send_weekly_reports(deps.clone())),
         );
-        let gate = StateGate { incidents: self.incidents.clone(), barrier: self.barrier.clone() };
+        let gate = StateGate {
+            incidents: self.incidents.clone(),
+            barrier: self.barrier.clone(),
+            key_guard: self.key_guard.clone(),
+        };
         let rest = gate.wrap(pd_api::router(deps));
         let ids = Arc::clone(&self.world.ids);
         let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);

@@ -7,6 +7,7 @@ pub(crate) mod epoch;
 pub(crate) mod file_limit;
 pub(crate) mod file_permissions;
 pub(crate) mod format_upgrade;
+pub(crate) mod key_guard;
 pub(crate) mod local_tokens;
 pub(crate) mod startup_secrets;
 
@@ -34,6 +35,7 @@ pub(super) struct Startup {
     pub(super) commands: CommandIntake,
     pub(super) contexts: Option<PathBuf>,
     pub(super) url: Url,
+    pub(super) key_guard: key_guard::KeyGuard,
     /// Nothing is sent until this is set.
     pub(super) epoch: watch::Sender<Option<u32>>,
     /// Why this process sends nothing, for its status.
@@ -41,7 +43,7 @@ pub(super) struct Startup {
 }
 
 impl Startup {
-    /// Waits for the state to be loaded. Returns when sending may begin, or when an operator must act.
+    /// Waits for the state to be loaded. Allows sending, and returns when an operator must act.
     pub(super) async fn run(self) {
         let mut status = self.incidents.status.clone();
         let mut logged = None;
@@ -63,12 +65,7 @@ impl Startup {
         }
         let state = Arc::clone(&self.incidents.state.borrow());
         if !has_matching_keys(&self.data_dir.keyring, &state) {
-            let key = self.data_dir.at("key");
-            return self.report_problem(format!(
-                "wrong key: {} cannot decrypt this installation's contact methods. Copy the `key` file from a working \
-                 server and restart",
-                key.display()
-            ));
+            return self.report_wrong_key(&state);
         }
         startup_secrets::revoke_tokens(&self.data_dir, &self.commands, &state).await;
         local_monitor_host::ensure_service(&self.commands, &state, &*self.world.ids, &self.world.clock).await;
@@ -89,6 +86,43 @@ impl Startup {
             &*self.world.ids,
         )
         .await;
+        drop(state);
+        self.watch_key().await;
+    }
+
+    /// Another server may re-encrypt everything with a key that this one never received.
+    async fn watch_key(&self) {
+        let keyring = &self.data_dir.keyring;
+        // A single unreadable user is no reason for a running server to stop paging everyone else.
+        let is_locked_out = |state: &Arc<State>| {
+            !state.users.is_empty() && state.users.values().all(|user| needs_other_key(keyring, user))
+        };
+        let mut states = self.incidents.state.clone();
+        if let Ok(state) = states.wait_for(is_locked_out).await.map(|state| Arc::clone(&state)) {
+            self.report_wrong_key(&state);
+        }
+    }
+
+    /// Stops sending, so that pages wait for a server with the right key instead of failing.
+    fn report_wrong_key(&self, state: &State) {
+        let key = self.data_dir.at("key");
+        let mut problem = format!(
+            "wrong key: {} cannot decrypt this installation's contact methods. Copy the `key` file from a working \
+             server and restart",
+            key.display()
+        );
+        let unreadable: Vec<_> =
+            state.users.values().filter(|user| needs_other_key(&self.data_dir.keyring, user)).collect();
+        if let Some(user) = unreadable.first().filter(|_| unreadable.len() < state.users.len()) {
+            // An ID rather than a name, because `/health` is public.
+            problem += &format!(
+                ". Only some users are affected, such as {}; if no key fits, delete and recreate them",
+                user.id
+            );
+        }
+        self.key_guard.mark_wrong();
+        self.report_problem(problem);
+        self.epoch.send_replace(None);
     }
 
     /// Sets up the installation; `false`: an operator must act. Of several processes that try at once, one succeeds.
@@ -147,8 +181,9 @@ async fn wait_until_installed(incidents: &Handle<Incidents>) -> bool {
 
 /// Whether this node has the keys that all users' data are sealed with. There are two while a key is replaced.
 pub(crate) fn has_matching_keys(keyring: &keyring::Keyring, state: &State) -> bool {
-    let is_strange = |user: &Arc<User>| {
-        matches!(keyring.open(&user.key, &user.email), Err(keyring::Error::OtherKey { .. }))
-    };
-    !state.users.values().any(is_strange)
+    !state.users.values().any(|user| needs_other_key(keyring, user))
+}
+
+fn needs_other_key(keyring: &keyring::Keyring, user: &User) -> bool {
+    matches!(keyring.open(&user.key, &user.email), Err(keyring::Error::OtherKey { .. }))
 }

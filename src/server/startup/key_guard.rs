@@ -1,0 +1,42 @@
+//! Limits the damage that a server with the wrong key file can do to a shared installation.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use pd_domain::command::Operation;
+
+pub(crate) const REASON: &str = "this server has the wrong key file; try again, or use another server";
+
+/// Requests with a signed link or code, which the wrong key would report as invalid.
+const SIGNED_PATHS: &[&str] = &["/a/", "/answers/", "/cover/", "/i/", "/login"];
+
+#[derive(Clone, Default)]
+pub(crate) struct KeyGuard {
+    is_wrong: Arc<AtomicBool>,
+}
+
+impl KeyGuard {
+    /// The key file is read once, so this lasts until a restart.
+    pub(crate) fn mark_wrong(&self) {
+        self.is_wrong.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn blocks_path(&self, path: &str) -> bool {
+        self.is_wrong.load(Ordering::Relaxed) && SIGNED_PATHS.iter().any(|prefix| path.starts_with(prefix))
+    }
+
+    /// No other server could read data that is encrypted with the wrong key. Responding and cleaning up encrypt nothing.
+    pub(crate) fn blocks(&self, operation: &Operation) -> bool {
+        let is_safe = matches!(
+            operation,
+            Operation::CreateIncident(_)
+                | Operation::UpdateIncidents(_)
+                | Operation::Snooze { .. }
+                | Operation::AddNote { .. }
+                | Operation::RevokeToken { .. }
+                | Operation::DeleteUser { .. }
+                | Operation::Offboard { .. }
+        );
+        self.is_wrong.load(Ordering::Relaxed) && !is_safe
+    }
+}
