@@ -1,16 +1,17 @@
 //! The Cassandra tier: the store and several servers on five real nodes. `docs/testing.md` lists what it needs.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-mod backups;
 mod cleanup;
 mod cluster;
 mod conformance;
 mod failures;
 mod first_use;
+mod guide;
 mod journal;
 mod moves;
 mod open;
 mod polling;
+mod restore;
 mod secure;
 mod servers;
 mod store;

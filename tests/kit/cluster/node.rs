@@ -162,6 +162,11 @@ impl Node {
             + &settings;
     }
 
+    /// Adds a line to `cassandra.yaml` from the next start on.
+    pub fn add_setting(&mut self, line: &str) {
+        self.configuration += &format!("{line}\n");
+    }
+
     /// From its next start on, the commit log has a simulated power supply. The node must not be running.
     pub(super) fn power_supply(&mut self) {
         assert!(!self.lives(), "a power supply is plugged in before the start");
