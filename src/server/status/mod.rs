@@ -98,13 +98,14 @@ impl StatusSources {
         hints.extend(self.clock_hint());
         hints.extend(peers::namesake_hint(&self.peers.borrow(), &self.node));
         hints.extend(self.load.connections.hint(self.clock.monotonic()));
-        hints.extend(self.failed_jobs());
         for (_, condition) in self.outlook.borrow().conditions(&self.node, now) {
             if let Condition::Problem(_, summary) = condition {
                 hints.push(summary);
             }
         }
+        // During an outage these would only repeat its cause.
         if health.ready {
+            hints.extend(self.failed_jobs());
             hints.extend(self.incidents.status.borrow().blocked.clone());
             hints.extend(self.notify.status.borrow().blocked.clone());
             hints.dedup();
